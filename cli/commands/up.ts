@@ -22,7 +22,7 @@ import { addNodeSettingsFlags, type NodeSettings } from '../../kubelet/startup/n
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { StoreServers } from '../../apiserver/startup/store-connection.ts'
 import { bringUp, type BringUpOptions, type RunningCluster } from '../../cluster/lifecycle/bring-up.ts'
-import { awaitSupervisorExit, keepWatchdog } from '../../cluster/supervisor/watchdog.ts'
+import { awaitSupervisorExit } from '../../cluster/supervisor/watchdog.ts'
 import { requireMachineLayout } from '../../cluster/options/shape.ts'
 import type { UpOptions } from '../../cluster/options/up-options.ts'
 import { startBalancerThread } from '../../cluster/network/load-balancer/balancer-thread.ts'
@@ -304,7 +304,8 @@ async function runInForeground(
     signal: stopping.signal,
   })
   started.cluster = running
-  const watchdog = flags.background ? await keepWatchdog(own, running.supervisor) : undefined
+  const { watchdog } = running.supervisor
+  await watchdog?.start()
   const access = { shell, files: platform.files, flags, onNote, signal: stopping.signal }
   const narrator = flags.quiet || flags.background ? undefined : await narratorOf(own, running, form)
   const code = announce(shell, running, form, await grantAccess(access, running))

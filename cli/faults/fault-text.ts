@@ -4,7 +4,7 @@ import { isMember, processKindOf } from '../../lib/faults/active/fault-target.ts
 import type { Forecast, Resumed } from '../../cluster/observer/faults/measured-work.ts'
 import { progressKinds, progressNames } from '../../lib/faults/progress/progress-record.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
-import type { Acted } from '../../cluster/supervisor/supervisor.ts'
+import type { Acted } from '../../cluster/supervisor/fault-commands.ts'
 
 /** What was measured depends on the kind of the target. */
 export type FaultResult = Partial<FaultReport> & {

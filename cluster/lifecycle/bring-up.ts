@@ -169,7 +169,7 @@ export async function summarize(
 }
 
 export function supervisorOf(
-  options: BringUpOptions,
+  options: BringUpOptions & { readonly isStandby?: boolean },
   cluster: ClusterFile,
   { kubeletEnv }: RunningNetwork,
 ): Supervisor {
@@ -183,6 +183,8 @@ export function supervisorOf(
     faultToken: platform.files.readText(`${clusterPaths(dir).run}/fault-token`),
     env: { ...childEnvironment(shell), SKEDIA_ADOPTABLE: options.hasWatchdog ? dir : '' },
     kubeletEnv,
+    watchdog: options.hasWatchdog ? options : undefined,
+    isStandby: options.isStandby,
     onNote,
   })
 }

@@ -26,6 +26,7 @@ import { portBlockSize } from '../definition/cluster-plan.ts'
 import { CliError, errorObject, exitCodes } from '../../lib/component/cli-error.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { refusalOf } from '../supervisor/control-guard.ts'
+import { act, actOnAll, partition } from '../supervisor/fault-commands.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { json, parseAct, parseFaults, parseGroups, readJson } from '../supervisor/control-requests.ts'
 
@@ -78,17 +79,12 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
       return json(200, await options.supervisor.status())
     case 'POST /act': {
       const { action, target } = parseAct(await readJson(request))
-      return json(200, await options.supervisor.act(action, target))
+      return json(200, await act(options.supervisor, action, target))
     }
     case 'POST /act-on-all': {
       const acts = [await readJson(request)].flat().map(parseAct)
-      return json(
-        200,
-        await options.supervisor.actOnAll(
-          parseAct(acts[0] ?? {}).action,
-          acts.map(({ target }) => target),
-        ),
-      )
+      const targets = acts.map(({ target }) => target)
+      return json(200, await actOnAll(options.supervisor, parseAct(acts[0] ?? {}).action, targets))
     }
     case 'POST /begin':
       return json(
@@ -98,7 +94,7 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
     case 'POST /end':
       return json(200, await options.supervisor.faults.endByIds(parseIds(await readJson(request)) ?? []))
     case 'POST /partition':
-      return json(200, await options.supervisor.partition(parseGroups(await readJson(request))))
+      return json(200, await partition(options.supervisor, parseGroups(await readJson(request))))
     case 'POST /impair':
       return json(200, await options.supervisor.faults.impair(await readJson(request)))
     case 'POST /clear':

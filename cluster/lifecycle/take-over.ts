@@ -39,10 +39,10 @@ export async function takeOver(options: BringUpOptions): Promise<RunningCluster>
   const found = findCluster(shell, platform.files, { dir })
   const intent: Upgrade = { kind: 'upgrade', settings: checkUpgrade(found.cluster, options.requested) }
   const cluster = upgraded(found.cluster, intent)
-  const network = await startClusterNetwork({ ...options, isStandby: true }, cluster)
-  const managed = new ManagedCluster(options, supervisorOf(options, cluster, network))
+  const standby = { ...options, isStandby: true }
+  const network = await startClusterNetwork(standby, cluster)
+  const managed = new ManagedCluster(options, supervisorOf(standby, cluster, network))
   const { supervisor } = managed
-  supervisor.isStandby = true
   const steps = new StepCounter(options, cluster.processes.length + 1, startMs)
   try {
     await handOver(options, managed, intent, (name) => steps.done(name, `runs ${version}`))
@@ -53,7 +53,7 @@ export async function takeOver(options: BringUpOptions): Promise<RunningCluster>
   const services = await assumeServices(options, managed, {
     network,
     prepare: async () => {
-      supervisor.isStandby = false
+      supervisor.processFiles.endStandby()
       await managed.update(() => upgraded(storedCluster(managed), intent))
       await supervisor.start(({ name }) => name !== managed.cluster.membership?.joining)
     },
@@ -77,8 +77,9 @@ export async function succeed(given: BringUpOptions, predecessor: Predecessor): 
   }
   const { cluster } = findCluster(shell, platform.files, { dir })
   const lock = lockDirectory(platform, { dir, name: cluster.name })
-  const network = await startClusterNetwork({ ...options, isStandby: true }, cluster)
-  const managed = new ManagedCluster(options, supervisorOf(options, cluster, network))
+  const standby = { ...options, isStandby: true }
+  const network = await startClusterNetwork(standby, cluster)
+  const managed = new ManagedCluster(options, supervisorOf(standby, cluster, network))
   const { supervisor, paths } = managed
   // The relay to a registry proxy has a new port.
   const hasSameProxy = JSON.stringify(network.kubeletEnv) === JSON.stringify(predecessor.kubeletEnv)
@@ -89,13 +90,12 @@ export async function succeed(given: BringUpOptions, predecessor: Predecessor): 
     )
   await killOrphans(platform, paths.children, (child) => !isKept(child))
   const children = findChildren(platform, paths.children, isKept)
-  supervisor.isStandby = true
   await supervisor.adopt(
     predecessor,
     new Map(children.map(({ name, pid }) => [name, adoptProcess(pid, backoffs.urgent.maxMs)])),
   )
   const services = await assumeServices(options, managed, { network, lock })
-  supervisor.isStandby = false
+  supervisor.processFiles.endStandby()
   onNote(
     `the supervisor (pid ${predecessor.control.pid}) died, and its watchdog adopted ${children.length} processes`,
   )

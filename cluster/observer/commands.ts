@@ -3,6 +3,7 @@ import type { FaultCommand } from '../dashboard/index.ts'
 import type { Link } from '../../lib/faults/links.ts'
 import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
 import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
+import { act } from '../supervisor/fault-commands.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 
 /** This delay shows clearly in the latency of writes once a majority of the disks is slow. */
@@ -10,7 +11,7 @@ const slowDiskDelayMs = 100
 
 /** @throws CliError */
 export async function executeCommand(supervisor: Supervisor, command: FaultCommand): Promise<unknown> {
-  if (command.action === 'heal-all') return supervisor.act('heal', 'all')
+  if (command.action === 'heal-all') return act(supervisor, 'heal', 'all')
   const { faults } = supervisor
   if (command.action === 'cut-links')
     return faults.impair({
@@ -20,11 +21,11 @@ export async function executeCommand(supervisor: Supervisor, command: FaultComma
   const { target } = command
   switch (command.action) {
     case 'restart':
-      return supervisor.act('start', (await supervisor.act('kill', target)).name)
+      return act(supervisor, 'start', (await act(supervisor, 'kill', target)).name)
     case 'isolate':
-      return supervisor.act('cut', target)
+      return act(supervisor, 'cut', target)
     case 'rejoin':
-      return supervisor.act('heal', target)
+      return act(supervisor, 'heal', target)
     case 'slow-disk':
       return faults.impair({ kind: 'slow-disk', member: target, delayMs: slowDiskDelayMs })
     case 'heal-disk':
@@ -48,7 +49,7 @@ export async function executeCommand(supervisor: Supervisor, command: FaultComma
       )
       return healLink(faults, [target, command.peer])
     default:
-      return supervisor.act(command.action, target)
+      return act(supervisor, command.action, target)
   }
 }
 

@@ -154,6 +154,7 @@ export class ManagedCluster {
     const result = withAnySignal([this.signal, controller.signal], run).finally(() => {
       this.#operation = undefined
       lock.release()
+      return this.supervisor.startReleased()
     })
     const ended = Promise.allSettled([result])
     this.#operation = { command, controller, ended }

@@ -46,11 +46,12 @@ export async function openApiEndpoint(
   }
   const fatal = (error: Error): void => platform.fatal(error)
   const relayed = relayWarnings(balancer, note).catch(fatal)
-  supervisor.reroute = () => balancer({ kind: 'route', routing: routingOf(supervisor) }).catch(fatal)
-  await supervisor.reroute()
+  const reroute = () => balancer({ kind: 'route', routing: routingOf(supervisor) }).catch(fatal)
+  const unsubscribe = supervisor.onRoutingChange(reroute)
+  await reroute()
   return {
     close: async () => {
-      supervisor.reroute = undefined
+      unsubscribe()
       await Promise.all([balancer({ kind: 'close' }), relayed])
     },
   }

@@ -17,7 +17,7 @@ import type { FoundCluster } from '../state/directory/location.ts'
 import { type OperationRequest, operationTimeoutMs, type RecoveryPlan } from './operation-requests.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 import { type ControlFile, readControlFile } from '../state/directory/control-file.ts'
-import type { Acted } from './supervisor.ts'
+import type { Acted } from './fault-commands.ts'
 import type { Action } from '../../lib/faults/actions.ts'
 
 type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network'>

@@ -24,14 +24,20 @@ import { membersOf } from '../state/store/store-members.ts'
 import { serversOf } from './process-arguments.ts'
 import { holdPorts, holdSockets } from './silent-ports.ts'
 
-interface DriverOptions {
+/** A supervisor's processes, and the means to reach their health endpoints. */
+export interface SupervisedProcesses {
   readonly platform: Platform
   /** The definition changes, so this must be a getter. */
   readonly cluster: ClusterFile
   readonly dir: string
-  readonly faultToken: string
   readonly health: HttpClient
   readonly process: (name: string) => SupervisedProcess
+}
+
+interface DriverOptions extends SupervisedProcesses {
+  readonly faultToken: string
+  /** For warnings that the user must see. */
+  readonly log: Platform['log']
   /** False if the process must stay down when its fault ends, as a member must during a recovery. */
   readonly mayStart: (name: string) => boolean
   /** Called at the first effect of each change, before the cluster can react to it. */
@@ -54,7 +60,7 @@ export class SupervisorDriver implements FaultDriver {
 
   constructor(options: DriverOptions) {
     this.#options = options
-    this.kernel = options.cluster.network && new KernelFaults(options.platform, options)
+    this.kernel = options.cluster.network && new KernelFaults({ ...options.platform, log: options.log }, options)
     this.#ports = new PortSender(options.platform.clock, (name, share) => this.#sendShare(name, share))
     this.#applied = wantedState(this.layout(), [])
   }

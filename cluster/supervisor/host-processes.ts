@@ -1,7 +1,8 @@
-/** Describes a cluster's processes for their mirror pods in kube-system. Pure. */
+/** Lists a supervisor's processes in `run/`: for its successor, and for their mirror pods in kube-system. */
 import type { ContainerState } from '../../lib/api/types.ts'
 import type { HostProcess } from '../../kubelet/index.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import {
   type ClusterFile,
   clusterPaths,
@@ -10,9 +11,72 @@ import {
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
 import { type RelaySource, scrapeAnnotationsOf } from './metrics-relay.ts'
+import { recordChildren, type RecordedChild } from '../host/orphans.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 import { machinesOf, machineWith } from '../definition/machines.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
+import type { Watchdog } from './watchdog.ts'
+
+interface Listing extends RelaySource {
+  readonly views: readonly ProcessView[]
+  readonly watchdog: Watchdog | undefined
+  /** The wall time at which the views' monotonic clock was zero. */
+  readonly epochMs: number
+}
+
+interface Options {
+  readonly platform: Platform
+  readonly dir: string
+  readonly log: Platform['log']
+  readonly isStandby?: boolean | undefined
+}
+
+export class ProcessFiles {
+  readonly #options: Options
+  readonly #read: () => Listing
+  #state: 'standby' | 'written' | 'due'
+  #recorded: readonly RecordedChild[] = []
+
+  constructor(options: Options, read: () => Listing) {
+    this.#options = options
+    this.#read = read
+    this.#state = options.isStandby ? 'standby' : 'written'
+  }
+
+  /** Call this once the former supervisor no longer owns the files. */
+  endStandby(): void {
+    if (this.#state === 'standby') this.#state = 'written'
+  }
+
+  /** The changes of one turn of the event loop share one write. */
+  writeSoon(): void {
+    if (this.#state !== 'written') return
+    this.#state = 'due'
+    this.#options.platform.clock.setTimer(0, () => {
+      this.#state = 'written'
+      this.write()
+    })
+  }
+
+  /** Also informs the watchdog, which must know the same processes as the files. */
+  write(): void {
+    const { platform, dir, log } = this.#options
+    const listing = this.#read()
+    const paths = clusterPaths(dir)
+    listing.watchdog?.inform()
+    // The watchdog comes first, so that it is also killed first.
+    const running = [listing.watchdog?.view() ?? [], listing.views]
+      .flat()
+      .flatMap(({ name, pid }) => (pid === undefined ? [] : [{ name, pid }]))
+    try {
+      this.#recorded = recordChildren(platform, paths.children, running, this.#recorded)
+      platform.files.write(paths.hostProcesses, JSON.stringify(hostProcessesOf(dir, listing)), { mode: 0o600 })
+    } catch (error) {
+      // A full disk must not stop the cluster. The next change retries.
+      log.warn('cannot record the running processes', { error })
+    }
+  }
+}
 
 /** The node of a process's mirror pod: that of its machine, otherwise the first. Kubelets have no pod. */
 export function mirrorNodeOf(cluster: ClusterFile, spec: ProcessSpec): string | undefined {
@@ -24,11 +88,9 @@ export function mirrorNodeOf(cluster: ClusterFile, spec: ProcessSpec): string | 
   )
 }
 
-/** `epochMs` is the wall time at which the monotonic clock was zero. */
-export function hostProcessesOf(
-  { cluster, dir, metricsToken }: RelaySource & { readonly dir: string },
-  views: readonly ProcessView[],
-  epochMs: number,
+function hostProcessesOf(
+  dir: string,
+  { cluster, metricsToken, views, epochMs }: Listing,
 ): readonly HostProcess[] {
   return views.flatMap((view): readonly HostProcess[] => {
     const spec = processNamed(cluster, view.name)

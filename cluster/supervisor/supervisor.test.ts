@@ -1,4 +1,6 @@
 import t from 'tap'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { createNodeCrypto } from '../../lib/platform/node/crypto.ts'
 import { silentLog } from '../../lib/platform/log.ts'
 import { silentMetrics } from '../../lib/platform/metrics.ts'
@@ -8,6 +10,11 @@ import { seededRandom } from '../../lib/platform/random.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { FakeClock, FakeFiles, FakeProcesses } from '../host/testing/fakes.ts'
+import { ManagedCluster } from '../operations/managed-cluster.ts'
+import { rebuildOperation } from '../operations/rebuild/rebuild.ts'
+import { runOperation } from '../operations/runner.ts'
+import { newEntry } from '../state/directory/journal.ts'
+import { act } from './fault-commands.ts'
 import { Supervisor } from './supervisor.ts'
 
 const cluster = planCluster({
@@ -99,14 +106,14 @@ async function running(responses: Replies) {
       replaceFile: refused,
       list: refused,
       exists: refused,
-      makeDirectory: refused,
+      makeDirectory: () => {},
       rename: refused,
       remove: refused,
-      removeTree: refused,
-      syncDirectory: refused,
+      removeTree: () => {},
+      syncDirectory: () => {},
       renameSoon: refused,
       removeSoon: refused,
-      lock: refused,
+      lock: () => ({ release: () => {} }),
     },
   }
   const supervisor = new Supervisor({
@@ -131,30 +138,30 @@ const healthy: Replies = {
 
 void t.test('"leader" resolves to the current leader, and the result has its previous state', async (t) => {
   const { supervisor } = await running(healthy)
-  t.match(await supervisor.act('kill', 'leader'), { name: 'm2', kind: 'store', role: 'leader', term: 4 })
+  t.match(await act(supervisor, 'kill', 'leader'), { name: 'm2', kind: 'store', role: 'leader', term: 4 })
   const down = supervisor.views().filter((view) => view.phase === 'down')
   t.same(
     down.map((view) => view.name),
     ['m2'],
   )
-  t.match(await supervisor.act('start', 'leader'), { name: 'm2' }, '"start leader" starts the killed member')
+  t.match(await act(supervisor, 'start', 'leader'), { name: 'm2' }, '"start leader" starts the killed member')
 })
 
 void t.test('"kill leader" fails without a leader', async (t) => {
   const { supervisor, processes } = await running({ m1: { leader: 'm2', term: 4 } })
-  await t.rejects(supervisor.act('kill', 'leader'), { code: 'E_NO_LEADER', exitCode: 69 })
+  await t.rejects(act(supervisor, 'kill', 'leader'), { code: 'E_NO_LEADER', exitCode: 69 })
   t.notOk(processes.children.some((child) => child.signals.includes('SIGKILL')))
 })
 
 void t.test('links are cut by the member itself, with the token', async (t) => {
   const { supervisor, posts } = await running(healthy)
-  await supervisor.act('cut', 'm1')
+  await act(supervisor, 'cut', 'm1')
   t.same(posts, ['m1/impair Bearer secret'])
   const status = await supervisor.status()
   t.match(status.members[0], { name: 'm1', cut: true, healthy: false })
   t.equal(status.toleratesLosing, 0)
   t.match(
-    await supervisor.act('heal', 'leader'),
+    await act(supervisor, 'heal', 'leader'),
     { name: 'm1' },
     '"heal leader" heals the partitioned member',
   )
@@ -162,13 +169,13 @@ void t.test('links are cut by the member itself, with the token', async (t) => {
 
 void t.test('a process that is cut off is not ready, and unknown targets are refused', async (t) => {
   const { supervisor } = await running({ ...healthy, a1: 'ready' })
-  await supervisor.act('cut', 'a1')
+  await act(supervisor, 'cut', 'a1')
   t.match(
     (await supervisor.status()).processes.find(({ name }) => name === 'a1'),
     { ready: false, cut: true },
   )
-  await t.rejects(supervisor.act('power-off', 'a1'), { code: 'E_USAGE' })
-  await t.rejects(supervisor.act('kill', 'm9'), { code: 'E_NO_PROCESS', found: /m1 m2 m3/ })
+  await t.rejects(act(supervisor, 'power-off', 'a1'), { code: 'E_USAGE' })
+  await t.rejects(act(supervisor, 'kill', 'm9'), { code: 'E_NO_PROCESS', found: /m1 m2 m3/ })
 })
 
 void t.test('processes stop in reverse dependency order', async (t) => {
@@ -189,8 +196,8 @@ void t.test('processes stop in reverse dependency order', async (t) => {
 
 void t.test('the end of a fault starts no member while a recovery replaces the store', async (t) => {
   const { supervisor, files } = await running(healthy)
-  await supervisor.act('kill', 'm3')
-  await supervisor.act('kill', 's1')
+  await act(supervisor, 'kill', 'm3')
+  await act(supervisor, 'kill', 's1')
   const entries = [{ intent: { kind: 'rebuild' }, isCommitted: false, completed: [] }]
   files.write(clusterPaths('/c').journal, JSON.stringify({ format: 1, entries }))
   await supervisor.faults.end(() => true)
@@ -198,4 +205,26 @@ void t.test('the end of a fault starts no member while a recovery replaces the s
     supervisor.views().flatMap(({ name, phase }) => (phase === 'down' ? name : [])),
     ['m3'],
   )
+})
+
+void t.test('a member whose fault ends during a recovery starts when that recovery is undone', async (t) => {
+  const { supervisor } = await running(healthy)
+  const { platform } = supervisor
+  const managed = new ManagedCluster(trusted({ platform, dir: '/c', onNote: () => {} }), supervisor)
+  await act(supervisor, 'kill', 'm2')
+  await act(supervisor, 'kill', 'm3')
+  const phases = () => supervisor.views().flatMap(({ kind, phase }) => (kind === 'store' ? phase : []))
+  const intent = { kind: 'rebuild', cause: 'recover', aside: '/c/old', running: ['m1', 'a1'] } as const
+  const rebuild = rebuildOperation(managed, intent, { managed })
+  const perform: typeof rebuild.perform = async (step, timeoutMs) => {
+    if (step.kind === 'stop') return rebuild.perform(step, timeoutMs)
+    await supervisor.faults.end((fault) => 'target' in fault && fault.target.name === 'm3')
+    t.same(phases(), ['stopped', 'down', 'down'])
+    throw new CliError({ code: 'E_OPERATION', message: 'the disk is full' })
+  }
+  const recovery = managed.exclusively('skedia recover', (signal) =>
+    runOperation({ platform, dir: '/c', signal }, newEntry(intent), { ...rebuild, perform }),
+  )
+  await t.rejects(recovery, { code: 'E_OPERATION', found: /the disk is full; no data has changed, and/ })
+  t.same(phases(), ['running', 'down', 'running'], 'only the member that is still killed stays down')
 })

@@ -1,31 +1,25 @@
 /**
- * Keeps a cluster's processes running and injects faults into them. It runs inside `skedia up`; other
- * commands reach it through `control-server.ts`.
+ * Keeps a cluster's processes running, unless a fault holds them down. It runs inside `skedia up`. Other
+ * commands reach it through `lifecycle/control-server.ts`, and `fault-commands.ts` carries out theirs.
  */
 import { deepEqual } from '../../lib/api/meta/json.ts'
-import { defined } from '../../lib/platform/assert.ts'
-import type { Action } from '../../lib/faults/actions.ts'
+import type { Problem } from '../../lib/component/problem.ts'
 import { type ActiveFault, processesUnder } from '../../lib/faults/active/active-fault.ts'
 import { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
 import {
-  act,
   describeActive,
   fromPredecessor,
   isOfProcess,
   nameOf,
-  partition,
   remedyFor,
 } from '../../lib/faults/active/commands.ts'
-import { type FaultTarget, isMember, parseTarget, processesOf } from '../../lib/faults/active/fault-target.ts'
-import type { GroupNames } from '../../lib/faults/active/partition.ts'
-import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
+import { isMember } from '../../lib/faults/active/fault-target.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import type { Timer } from '../../lib/platform/clock.ts'
 import type { HttpClient } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ChildProcess } from '../../lib/platform/processes.ts'
 import { slowdownMax, stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
-import type { StoreClient } from '../../store/client/index.ts'
-import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,
@@ -36,48 +30,24 @@ import {
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
-import { type EtcdEndpointView, openEtcdEngine } from '../state/store/etcd-engine.ts'
-import { rethrowRefusal, targetsOf } from './roles.ts'
-import { isRole } from '../../lib/faults/targets.ts'
-import { SupervisorDriver } from './fault-driver.ts'
-import { fetchHealth, healthTimeoutMs } from '../host/health/health-client.ts'
+import { machineOf } from '../definition/machine-list.ts'
+import { healthTimeoutMs } from '../host/health/health-client.ts'
 import { clusterFlag } from '../host/messages/hints.ts'
-import { hostProcessesOf } from './host-processes.ts'
-import { machineOf, removedError } from '../definition/machine-list.ts'
-import type { Problem } from '../../lib/component/problem.ts'
-import { commandLineOf, environmentOf } from './process-arguments.ts'
+import { notingLog } from '../host/messages/noting-log.ts'
+import { type CommandLine, type ProcessView, SupervisedProcess } from '../host/supervised-process.ts'
 import { isChange } from '../state/directory/intent.ts'
 import { type Entry, holdsMembers, Journal } from '../state/directory/journal.ts'
-import { hasMemberData } from '../state/store/member-data.ts'
+import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
 import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
-import { notingLog } from '../host/messages/noting-log.ts'
-import { lastFailure } from './log-files.ts'
+import { SupervisorDriver } from './fault-driver.ts'
+import { ProcessFiles } from './host-processes.ts'
 import { metricsTokenOf } from './metrics-relay.ts'
-import { memberStatusOf, type Observation } from './observation.ts'
-import { awaitProbes } from './peer-links.ts'
-import { recordChildren, type RecordedChild } from '../host/orphans.ts'
+import type { Observation } from './observation.ts'
+import { Poller } from './poller.ts'
+import { commandLineOf, environmentOf } from './process-arguments.ts'
 import type { RemoteMachines } from './remote-machines.ts'
 import { cpuProblem, faultProblem } from './status-problems.ts'
-import { type CommandLine, type ProcessView, SupervisedProcess } from '../host/supervised-process.ts'
-
-/** The result of an action. */
-export interface Acted {
-  readonly action: Action
-  readonly name: string
-  readonly kind: ProcessKind | FaultTarget['kind'] | 'cluster'
-  /** False if it was in that state already. Absent before release 0.7.0. */
-  readonly changed?: boolean
-  /** Wall time just before the action. */
-  readonly atMs: number
-  /** Before the action. */
-  readonly pid: number | null
-  readonly role: string | null
-  readonly term: number | null
-  /** What a new fault was seen to do. */
-  readonly evidence?: string | undefined
-  /** Describes each fault that the action has ended. */
-  readonly ended?: readonly string[] | undefined
-}
+import { type SupervisorState, Watchdog, type WatchdogOptions } from './watchdog.ts'
 
 export interface SupervisorOptions {
   readonly platform: Platform
@@ -90,18 +60,12 @@ export interface SupervisorOptions {
   readonly env: Readonly<Record<string, string>>
   /** Overrides of `env` for kubelets. */
   readonly kubeletEnv?: Readonly<Record<string, string>>
+  /** Set for a detached cluster. */
+  readonly watchdog?: WatchdogOptions | undefined
+  /** Set if it begins while `run/` still belongs to another supervisor, as in an upgrade. */
+  readonly isStandby?: boolean | undefined
   /** Receives messages for the user, such as unexpected exits. */
   readonly onNote: (note: string) => void
-}
-
-/** What a successor needs in order to continue. */
-export interface SupervisorState {
-  /** Absent up to release 0.7.0. */
-  readonly faults?: readonly ActiveFault[]
-  readonly views: readonly ProcessView[]
-  /** The wall time at which the views' monotonic clock was zero. */
-  readonly epochMs: number
-  readonly kubeletEnv: SupervisorOptions['kubeletEnv']
 }
 
 /** Each group stops before the groups that it depends on. */
@@ -112,66 +76,71 @@ const stopOrder: readonly (readonly ProcessKind[])[] = [
   ['store'],
 ]
 const stopGraceMs = 5_000
-/** From this slowdown on, a process that is silent is probably just waiting for a CPU. */
-const starvedSlowdown = 5
-const etcdTimeoutMs = 1_000
 /** Further consecutive exits of a process are not reported. */
 const notesInRowMax = 3
 /** While a fault is active, pods, nodes and addresses come and go. */
 const faultSyncMs = 1_000
 
 export class Supervisor {
+  readonly platform: Platform
   /** For warnings that the user must see. */
   readonly log: Platform['log']
   readonly faults: ActiveFaults
   readonly faultDriver: SupervisorDriver
   /** The token of the metrics relay. */
   readonly metricsToken: string
-  /** True while another supervisor owns the files in `run/`, during an upgrade. */
-  isStandby = false
-  /** Set if the cluster spans several machines. */
-  remote: RemoteMachines | undefined
-  /** Set if the cluster is detached. */
-  watchdog: { view(): ProcessView; inform(): void } | undefined
-  /** Tells the load balancer of the current apiservers and faults. Set while it listens. */
-  reroute: (() => Promise<unknown>) | undefined
+  readonly processFiles: ProcessFiles
+  /** Undefined unless the cluster is detached. */
+  readonly watchdog: Watchdog | undefined
   readonly #options: SupervisorOptions
   readonly #processes = new Map<string, SupervisedProcess>()
   readonly #problemSources: (() => readonly Problem[])[] = []
+  readonly #routingListeners = new Set<() => Promise<unknown>>()
   readonly #health: HttpClient
-  /** Set if the store is an external etcd. */
-  readonly #etcd: StoreClient | undefined
+  readonly #poller: Poller
   #cluster: ClusterFile
-  #isRecording = false
-  #recorded: readonly RecordedChild[] = []
+  #remote: RemoteMachines | undefined
   #lastStoreFaultMs: number | undefined
   #faultSync: Timer | undefined
   #recordedFaults: readonly ActiveFault[] = []
 
   constructor(options: SupervisorOptions) {
     this.#options = options
+    this.platform = options.platform
     this.#cluster = options.cluster
     this.log = notingLog(options.platform.log, options.onNote)
     this.metricsToken = metricsTokenOf(options.platform.crypto, options.faultToken)
     this.#health = options.platform.network.httpClient({
       connectTimeoutMs: stretchMs(healthTimeoutMs, slowdownMax),
     })
-    const { etcd } = options.cluster
-    this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
     for (const spec of options.cluster.processes) this.#processes.set(spec.name, this.#supervise(spec))
     const currentCluster = () => this.#cluster
-    this.faultDriver = new SupervisorDriver({
+    const parts = {
       ...options,
-      platform: { ...options.platform, log: this.log },
+      log: this.log,
       get cluster() {
         return currentCluster()
       },
       health: this.#health,
-      process: (name) => this.#process(name),
-      mayStart: (name) => !this.#cluster.isRemoved && !this.#isHeldByRecovery(name),
+      process: (name: string) => this.#process(name),
+      mayStart: (name: string) => !this.#cluster.isRemoved && !this.isHeldByRecovery(name),
       onChange: () => this.#recordFaults(),
-      reroute: async () => this.reroute?.(),
-    })
+      reroute: () => this.#reroute(),
+    }
+    this.faultDriver = new SupervisorDriver(parts)
+    this.#poller = new Poller(parts, this.faultDriver)
+    this.processFiles = new ProcessFiles({ ...options, log: this.log }, () => ({
+      ...this.#state(),
+      cluster: this.#cluster,
+      metricsToken: this.metricsToken,
+      watchdog: this.watchdog,
+    }))
+    this.watchdog =
+      options.watchdog &&
+      new Watchdog(options.watchdog, {
+        state: () => this.#state(),
+        onChange: () => this.processFiles.write(),
+      })
     this.faults = new ActiveFaults(options.platform.clock, this.faultDriver)
     this.addProblemSource(() =>
       this.faults.list().flatMap((one) => (isOfProcess(one) ? [] : faultProblem(one))),
@@ -181,6 +150,23 @@ export class Supervisor {
   /** The current definition of the cluster. */
   get cluster(): ClusterFile {
     return this.#cluster
+  }
+
+  /** The other machines. Undefined on a single host, and until this machine has exchanged its first reports. */
+  get remote(): RemoteMachines | undefined {
+    return this.#remote
+  }
+
+  /** From now on, `status` and the commands include the other machines. */
+  connect(remote: RemoteMachines): void {
+    assert(this.#remote === undefined, 'a supervisor connects to the other machines once')
+    this.#remote = remote
+  }
+
+  /** Calls and awaits `listener` whenever the apiservers or their faults change. @returns its removal */
+  onRoutingChange(listener: () => Promise<unknown>): () => void {
+    this.#routingListeners.add(listener)
+    return () => void this.#routingListeners.delete(listener)
   }
 
   /**
@@ -196,12 +182,12 @@ export class Supervisor {
     for (const name of removed) this.#processes.delete(name)
     for (const spec of cluster.processes)
       if (!this.#processes.has(spec.name)) this.#processes.set(spec.name, this.#supervise(spec))
-    this.#record()
+    this.processFiles.writeSoon()
     await this.#syncFaults()
-    await this.reroute?.()
+    await this.#reroute()
   }
 
-  state(): SupervisorState {
+  #state(): SupervisorState {
     const { platform, kubeletEnv } = this.#options
     return {
       views: this.views(),
@@ -213,7 +199,7 @@ export class Supervisor {
 
   /** Continues the work of a supervisor that has died, with those of its `children` that still run. */
   async adopt(state: SupervisorState, children: ReadonlyMap<string, ChildProcess>): Promise<void> {
-    const shiftMs = state.epochMs - this.state().epochMs
+    const shiftMs = state.epochMs - this.#state().epochMs
     for (const view of state.views)
       await this.#processes
         .get(view.name)
@@ -221,7 +207,7 @@ export class Supervisor {
     await this.#syncFaults(state.faults?.map(fromPredecessor) ?? [])
   }
 
-  /** Stops one process gracefully. A leader transfers leadership first. Its machine's faults stay. */
+  /** Stops one process gracefully. A leader transfers leadership first. Faults of the machine stay. */
   async stopProcess(name: string): Promise<void> {
     const state = this.faults.wanted().processes.get(name)
     for (const fault of this.faults.list())
@@ -243,14 +229,21 @@ export class Supervisor {
   }
 
   /**
-   * Spawns the selected processes concurrently. Each retries until its dependencies are up. One that a fault
-   * holds down starts when that fault ends.
+   * Spawns the selected processes concurrently. Each retries until its dependencies are up. A process that a
+   * fault holds down starts when that fault ends.
    */
   async start(isSelected: (spec: ProcessSpec) => boolean): Promise<void> {
     const { processes } = this.faults.wanted()
     const isHeld = (name: string) => processes.has(name) && processes.get(name) !== 'paused'
     const selected = this.#cluster.processes.filter(isSelected).map(({ name }) => this.#process(name))
     await Promise.all(selected.flatMap((one) => (isHeld(one.name) ? [] : one.start())))
+  }
+
+  /** Starts the processes whose faults ended while an operation did not let them start. */
+  async startReleased(): Promise<void> {
+    const { processes } = this.faults.wanted()
+    if (this.views().some(({ name, phase }) => phase === 'down' && !processes.has(name)))
+      await this.#syncFaults([])
   }
 
   /** Leaves no fault in the kernel, and starts no process. */
@@ -264,7 +257,10 @@ export class Supervisor {
 
   /** The problems of this machine that do not follow from the state of a process. */
   localProblems(): readonly Problem[] {
-    return [...(this.#isStarved() ? [cpuProblem] : []), ...this.#problemSources.flatMap((source) => source())]
+    return [
+      ...(this.#poller.isStarved ? [cpuProblem] : []),
+      ...this.#problemSources.flatMap((source) => source()),
+    ]
   }
 
   /** The processes of all machines. */
@@ -289,17 +285,13 @@ export class Supervisor {
   }
 
   /** Polls all processes, or those of the given kinds. Takes longer if the machine is short of CPU. */
-  async observe(kinds?: readonly ProcessKind[]): Promise<readonly Observation[]> {
-    const selected = this.#cluster.processes.filter(
-      (spec) => kinds === undefined || kinds.includes(spec.kind),
-    )
-    const observations = await Promise.all(selected.map((spec) => this.#observe(spec)))
-    return this.#isStarved() ? observations.map((one) => ({ ...one, isStarved: true })) : observations
+  observe(kinds?: readonly ProcessKind[]): Promise<readonly Observation[]> {
+    return this.#poller.observe(kinds)
   }
 
   /** The status of an external etcd's members. Undefined with the built-in store. */
-  async observeEtcd(): Promise<readonly EtcdEndpointView[] | undefined> {
-    return this.#etcd?.status({ timeoutMs: etcdTimeoutMs })
+  observeEtcd(): Promise<readonly EtcdEndpointView[] | undefined> {
+    return this.#poller.observeEtcd()
   }
 
   /** When a member was last killed, paused or cut off, on the monotonic clock. */
@@ -310,7 +302,7 @@ export class Supervisor {
   /** Pass `observations` to reuse a recent poll of all processes. */
   async status(observations?: readonly Observation[]): Promise<ClusterStatus> {
     const { dir, platform } = this.#options
-    const seen = observations ?? this.#withRemote(await this.#observeWithProbes())
+    const seen = observations ?? this.#withRemote(await this.#poller.observeWithProbes(this.faults))
     const cluster = this.#cluster
     const remote = this.remote?.state()
     const isInterrupted =
@@ -332,38 +324,6 @@ export class Supervisor {
     })
   }
 
-  /** `target` is as for `targetsOf`. `heal` also takes `all`. @throws CliError */
-  async act(action: Action, target: string): Promise<Acted> {
-    return defined((await this.actOnAll(action, [target]))[0], target)
-  }
-
-  /** The targets on this host are hit at one instant. @throws CliError */
-  async actOnAll(action: Action, targets: readonly string[]): Promise<readonly Acted[]> {
-    const needsStatus = targets.some((target) => isRole(target) || isMember(target))
-    const status = needsStatus ? await this.status(await this.observeAll()) : undefined
-    const names = targetsOf(this.#cluster, status, action, targets)
-    const forwarded = names.map((name) => {
-      const target = parseTarget(name)
-      const owner = this.remoteOwnerOf('node' in target ? target.node : name)
-      return owner && this.remote?.forward<Acted>(owner, '/act', { action, target: name })
-    })
-    const own = this.#actHere(
-      action,
-      names.filter((_, at) => !forwarded[at]),
-      status,
-    ).catch(rethrowRefusal)
-    return (await Promise.all([own, ...forwarded.filter((one) => one !== undefined)])).flat()
-  }
-
-  /** The groups name no roles. @throws CliError */
-  async partition(groups: GroupNames): Promise<Acted> {
-    const { clock, log } = this.#options.platform
-    const atMs = clock.wallMs()
-    const name = await partition(this.faults, groups).catch(rethrowRefusal)
-    log.info(`${name} begins, as requested`, { groups: JSON.stringify(groups) })
-    return { action: 'cut', name, kind: 'partition', changed: true, atMs, pid: null, role: null, term: null }
-  }
-
   /** SIGTERM group by group. */
   async stop(): Promise<void> {
     await this.closeFaults()
@@ -374,7 +334,7 @@ export class Supervisor {
       await Promise.all(group.map((process) => process.stop(stopGraceMs)))
     }
     this.#health.close()
-    await this.#etcd?.close()
+    await this.#poller.close()
   }
 
   /** SIGKILL to all at once. */
@@ -382,73 +342,7 @@ export class Supervisor {
     await this.closeFaults()
     await Promise.all([...this.#processes.values()].map((process) => process.kill()))
     this.#health.close()
-    await this.#etcd?.close()
-  }
-
-  /** The probes between joined machines are not awaited. Their results come with the heartbeats. */
-  async #observeWithProbes(): Promise<readonly Observation[]> {
-    const cluster = this.#cluster
-    const observations = await this.observe()
-    const impairments = [
-      ...this.faults.impairments(),
-      { kind: 'cut', links: partitionedLinks(this.faults.layout, this.faults.list()) } as const,
-    ]
-    return awaitProbes(this.#options.platform.clock, { observations, impairments }, async (one) => ({
-      ...one,
-      ...(this.#processes.has(one.view.name) && (await this.#observe(processNamed(cluster, one.view.name)))),
-    }))
-  }
-
-  async #observe(spec: ProcessSpec): Promise<Observation> {
-    const { platform, dir } = this.#options
-    const process = this.#process(spec.name)
-    const health = this.faultDriver.canReach(spec)
-      ? await fetchHealth(platform, this.#health, spec)
-      : undefined
-    const observation = {
-      view: process.view(),
-      health,
-      isCut: this.faultDriver.isIsolated(spec.name),
-      ...(this.faultDriver.isSilenced(spec.name) && { hasHostFault: true }),
-      hasData: this.#hasData(spec),
-      isJoining: spec.name === this.#cluster.membership?.joining,
-    }
-    const isWorking = spec.kind === 'store' ? memberStatusOf(observation)?.leaderId : health?.ready
-    if (isWorking) return observation
-    const logFile = `${clusterPaths(dir).logs}/${spec.name}.log`
-    return { ...observation, ...lastFailure(platform.files, logFile, process.troubleSinceMs) }
-  }
-
-  async #actHere(
-    action: Action,
-    names: readonly string[],
-    status?: ClusterStatus,
-  ): Promise<readonly Acted[]> {
-    const { clock, log } = this.#options.platform
-    const { layout } = this.faults
-    const views = this.views()
-    const base = { action, atMs: clock.wallMs(), pid: null, role: null, term: null }
-    if (action === 'heal' && names.includes('all')) {
-      for (const name of this.faults.wanted().processes.keys()) this.#requireStartable(name)
-      const ended = (await this.faults.end(() => true)).map(describeActive)
-      return [{ ...base, name: 'all', kind: 'cluster', changed: ended.length > 0, ended }]
-    }
-    const targets = names.map((name) => parseTarget(name, layout))
-    for (const { kind, name } of targets) if (kind === 'process') processNamed(this.#cluster, name)
-    if (action === 'start')
-      for (const name of targets.flatMap((one) => processesOf(layout, one))) this.#requireStartable(name)
-    const results = await act(this.faults, action, names)
-    // A process without a fault may be waiting for its next restart.
-    if (action === 'start') await this.start(({ name }) => names.includes(name))
-    return results.map(({ name, kind, atMs = base.atMs, evidence, ...result }): Acted => {
-      const { pid = null, phase = 'running' } = views.find((view) => view.name === name) ?? {}
-      log.info(`${action} ${name}, as requested`, { pid })
-      const changed = result.changed || (action === 'start' && phase !== 'running')
-      const acted = { ...base, name, kind, changed, atMs, evidence, ended: result.ended?.map(describeActive) }
-      if (kind === 'machine' || !this.#processes.has(name)) return acted
-      const { role = null, term = null } = status?.members.find((row) => row.name === name) ?? {}
-      return { ...acted, kind: processNamed(this.#cluster, name).kind, pid, role, term }
-    })
+    await this.#poller.close()
   }
 
   async #syncFaults(adopted?: readonly ActiveFault[]): Promise<void> {
@@ -479,38 +373,18 @@ export class Supervisor {
     this.watchdog?.inform()
   }
 
-  /** Founders have no data before their first start. */
-  #hasData({ name, kind }: ProcessSpec): boolean | undefined {
-    const { platform, dir } = this.#options
-    const { membership } = this.#cluster
-    if (kind !== 'store' || membership === undefined) return undefined
-    return hasMemberData(platform, dir, name)
-  }
-
-  #isStarved(): boolean {
-    return this.#options.platform.clock.slowdown() >= starvedSlowdown
-  }
-
   #journal(): readonly Entry[] {
     return new Journal(this.#options.platform, this.#options.dir).entries()
   }
 
-  /** @throws CliError */
-  #requireStartable(name: string): void {
-    if (this.#cluster.isRemoved) throw removedError(this.#cluster)
-    if (this.#isHeldByRecovery(name))
-      throw new CliError({
-        code: 'E_OPERATION',
-        message: `cannot start ${name}`,
-        found: 'a recovery is replacing the store',
-        fixes: [{ command: 'skedia status' }],
-      })
-  }
-
-  #isHeldByRecovery(name: string): boolean {
+  isHeldByRecovery(name: string): boolean {
     const { kind } = processNamed(this.#cluster, name)
     if (kind !== 'store' && kind !== 'apiserver') return false
     return this.#journal().some((entry) => entry.intent.kind === 'rebuild' && holdsMembers(entry))
+  }
+
+  async #reroute(): Promise<void> {
+    for (const listener of this.#routingListeners) await listener()
   }
 
   #process(name: string): SupervisedProcess {
@@ -536,9 +410,9 @@ export class Supervisor {
       clock: platform.clock,
       processes: platform.processes,
       onChange: () => {
-        this.#record()
+        this.processFiles.writeSoon()
         void this.#syncFaults()
-        if (spec.kind === 'apiserver') void this.reroute?.()
+        if (spec.kind === 'apiserver') void this.#reroute()
       },
       onStatus: (status) =>
         platform.recorder?.record({
@@ -558,37 +432,5 @@ export class Supervisor {
     this.#options.onNote(
       `${name} exited (${reason}); restarting in ${restartMs} ms · skedia logs ${name}${flag}`,
     )
-  }
-
-  /** Changes in one event loop turn are coalesced. */
-  #record(): void {
-    if (this.#isRecording || this.isStandby) return
-    this.#isRecording = true
-    this.#options.platform.clock.setTimer(0, () => {
-      this.#isRecording = false
-      this.record()
-    })
-  }
-
-  /** Records the processes in `run/`. The watchdog comes first, so that it is also killed first. */
-  record(): void {
-    const { platform, dir } = this.#options
-    const { views, epochMs } = this.state()
-    const running = [this.watchdog?.view() ?? [], views]
-      .flat()
-      .flatMap(({ name, pid }) => (pid === undefined ? [] : [{ name, pid }]))
-    this.watchdog?.inform()
-    try {
-      this.#recorded = recordChildren(platform, clusterPaths(dir).children, running, this.#recorded)
-      const shown = hostProcessesOf(
-        { dir, cluster: this.#cluster, metricsToken: this.metricsToken },
-        views,
-        epochMs,
-      )
-      platform.files.write(clusterPaths(dir).hostProcesses, JSON.stringify(shown), { mode: 0o600 })
-    } catch (error) {
-      // A full disk must not stop the cluster. The next change retries.
-      this.log.warn('cannot record the running processes', { error })
-    }
   }
 }

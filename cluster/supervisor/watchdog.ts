@@ -6,10 +6,11 @@
  *     the input is silent  the watchdog kills a frozen supervisor, which closes the input
  */
 import { trusted } from '../../lib/api/meta/json.ts'
-import { livenessClock, sleep } from '../../lib/platform/clock.ts'
+import type { ActiveFault } from '../../lib/faults/active/active-fault.ts'
+import { livenessClock, sleep, type Timer } from '../../lib/platform/clock.ts'
 import { backoffs, deadlinesMs, silencesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { watchParent } from '../../lib/platform/node/parent.ts'
-import type { Component, Platform } from '../../lib/platform/platform.ts'
+import type { Platform } from '../../lib/platform/platform.ts'
 import { isBusy } from '../../lib/platform/processes.ts'
 import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
@@ -18,15 +19,24 @@ import type { Shell } from '../host/shell.ts'
 import { Journal } from '../state/directory/journal.ts'
 import { type ControlFile, readControlFile } from '../state/directory/control-file.ts'
 import { watchdogName } from '../host/orphans.ts'
-import { SupervisedProcess } from '../host/supervised-process.ts'
-import type { Supervisor, SupervisorState } from './supervisor.ts'
+import { type ProcessView, SupervisedProcess } from '../host/supervised-process.ts'
+
+/** What a successor needs in order to continue. */
+export interface SupervisorState {
+  /** Absent up to release 0.7.0. */
+  readonly faults?: readonly ActiveFault[]
+  readonly views: readonly ProcessView[]
+  /** The wall time at which the views' monotonic clock was zero. */
+  readonly epochMs: number
+  readonly kubeletEnv: Readonly<Record<string, string>> | undefined
+}
 
 /** One heartbeat. */
 export interface Predecessor extends SupervisorState {
   readonly control: ControlFile
 }
 
-interface WatchdogOptions {
+export interface WatchdogOptions {
   readonly platform: Platform
   readonly shell: Shell
   readonly dir: string
@@ -36,47 +46,67 @@ interface WatchdogOptions {
 /** How long a supervisor may compute, or wait for its disk, without a heartbeat. */
 const busyMaxMs = 30_000
 
-/** The supervisor's side. Close it before the cluster stops. */
-export async function keepWatchdog(
-  { platform, shell, dir, onNote }: WatchdogOptions,
-  supervisor: Supervisor,
-): Promise<Component> {
-  const { clock, processes } = platform
-  const paths = clusterPaths(dir)
-  const watchdog = new SupervisedProcess({
-    name: watchdogName,
-    kind: watchdogName,
-    commandLine: () => ({
-      command: shell.nodePath,
-      args: [shell.entry, 'up', '--watchdog', '--background', '--json', '--dir', dir],
-    }),
-    env: Object.fromEntries(Object.entries(shell.env).map(([name, value = '']) => [name, value])),
-    logFile: `${paths.logs}/supervisor.log`,
-    clock,
-    processes,
-    onChange: () => supervisor.record(),
-    onUnexpectedExit: (reason, restartMs) =>
-      onNote(`the watchdog exited (${reason}); restarting in ${restartMs} ms`),
-  })
-  const control = readControlFile(platform, paths.control)
-  const inform = () => watchdog.send(`${JSON.stringify({ ...supervisor.state(), control })}\n`)
-  const beat = (): void => {
-    // Without a free file descriptor, the load balancer accepts no connection.
-    if (canOpenFiles(platform)) inform()
-    timer = livenessClock(clock).setTimer(silencesMs.watches, beat)
+/** The supervisor's side. Start it once the control port is open, and close it before the cluster stops. */
+export class Watchdog {
+  readonly #options: WatchdogOptions
+  readonly #state: () => SupervisorState
+  readonly #process: SupervisedProcess
+  #control: ControlFile | undefined
+  #timer: Timer | undefined
+
+  constructor(options: WatchdogOptions, supervisor: { state: () => SupervisorState; onChange: () => void }) {
+    const { platform, shell, dir, onNote } = options
+    this.#options = options
+    this.#state = supervisor.state
+    this.#process = new SupervisedProcess({
+      name: watchdogName,
+      kind: watchdogName,
+      commandLine: () => ({
+        command: shell.nodePath,
+        args: [shell.entry, 'up', '--watchdog', '--background', '--json', '--dir', dir],
+      }),
+      env: Object.fromEntries(Object.entries(shell.env).map(([name, value = '']) => [name, value])),
+      logFile: `${clusterPaths(dir).logs}/supervisor.log`,
+      clock: platform.clock,
+      processes: platform.processes,
+      onChange: supervisor.onChange,
+      onUnexpectedExit: (reason, restartMs) =>
+        onNote(`the watchdog exited (${reason}); restarting in ${restartMs} ms`),
+    })
   }
-  let timer = livenessClock(clock).setTimer(silencesMs.watches, beat)
-  supervisor.watchdog = { view: () => watchdog.view(), inform }
-  await watchdog.start()
-  return {
-    close: () => {
-      timer.cancel()
-      return watchdog.kill()
-    },
+
+  start(): Promise<void> {
+    const { platform, dir } = this.#options
+    this.#control = readControlFile(platform, clusterPaths(dir).control)
+    this.#scheduleHeartbeat()
+    return this.#process.start()
+  }
+
+  view(): ProcessView {
+    return this.#process.view()
+  }
+
+  /** Sends the supervisor's state at once, if the watchdog runs. */
+  inform(): void {
+    this.#process.send(`${JSON.stringify({ ...this.#state(), control: this.#control })}\n`)
+  }
+
+  close(): Promise<void> {
+    this.#timer?.cancel()
+    return this.#process.kill()
+  }
+
+  #scheduleHeartbeat(): void {
+    const { platform } = this.#options
+    this.#timer = livenessClock(platform.clock).setTimer(silencesMs.watches, () => {
+      // Without a free file descriptor, the load balancer accepts no connection, so the supervisor must go.
+      if (canOpenFiles(platform)) this.inform()
+      this.#scheduleHeartbeat()
+    })
   }
 }
 
-/** The watchdog's side. Returns when the supervisor has exited, with its state if it is to be replaced. */
+/** The watchdog's side. Returns when the supervisor has exited, with its state if the watchdog must replace it. */
 export async function awaitSupervisorExit(options: WatchdogOptions): Promise<Predecessor | undefined> {
   const { platform, shell, dir } = options
   let heartbeat = 'null'
@@ -104,10 +134,10 @@ export async function awaitSupervisorExit(options: WatchdogOptions): Promise<Pre
 }
 
 /**
- * A supervisor that is not stopped gets longer, and longer still if it is busy. A recovery, which rewrites
- * the whole store, may keep it busy for any time. Silence is counted in checks, because the whole machine may
- * have been suspended.
- * @returns a function that cancels it
+ * Kills a silent supervisor: soon if a signal has stopped it, later if it is blocked, and later still if it is
+ * busy. A recovery rewrites the whole store, so during one a busy supervisor is never killed. Silence is counted
+ * in checks and not read from a clock, because the whole machine may have been suspended.
+ * @returns a function that cancels the checks
  */
 function killWhenFrozen(
   { platform, dir, onNote }: WatchdogOptions,

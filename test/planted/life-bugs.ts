@@ -56,7 +56,7 @@ export const claimBugs: readonly Patch[] = [
   },
   {
     name: 'a-running-process-is-reported-as-started',
-    file: 'cluster/supervisor/supervisor.ts',
+    file: 'cluster/supervisor/fault-commands.ts',
     find: "action === 'start' && phase !== 'running'",
     replace: "action === 'start'",
   },

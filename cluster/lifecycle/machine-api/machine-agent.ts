@@ -85,7 +85,7 @@ export class MachineAgent implements RemoteMachines {
       message: 'this machine is out of sync with the cluster',
       fixes: [],
     }
-    managed.supervisor.remote = this
+    managed.supervisor.connect(this)
     managed.supervisor.addProblemSource(() => {
       if (!managed.cluster.isRemoved) return []
       const removal = removedError(managed.cluster)

@@ -23,6 +23,7 @@ import { ManagedCluster } from '../../operations/managed-cluster.ts'
 import { renewingIdentity } from '../../state/pki/identities.ts'
 import { readRotation } from '../../state/pki/rotation-file.ts'
 import { json, parseAct, readJson } from '../../supervisor/control-requests.ts'
+import { act } from '../../supervisor/fault-commands.ts'
 import { version } from '../../version.ts'
 import { type Discovery, grantFor, issueWorkerCertificates, type JoinGrant } from './join-grant.ts'
 import { recordOf, requireUnrevoked, verifyJoinToken } from '../../machines/join-token.ts'
@@ -125,7 +126,7 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
     return (await import('../../operations/operations.ts')).runRequest(managed, body)
   if (caller.role === 'control-plane' && request.url === '/act') {
     const { action, target } = parseAct(body)
-    return managed.supervisor.act(action, target)
+    return act(managed.supervisor, action, target)
   }
   throw new CliError({ code: 'E_PERMISSION', message: `a ${caller.role} machine cannot call ${request.url}` })
 }
