@@ -60,7 +60,8 @@ export class SupervisorDriver implements FaultDriver {
 
   constructor(options: DriverOptions) {
     this.#options = options
-    this.kernel = options.cluster.network && new KernelFaults({ ...options.platform, log: options.log }, options)
+    this.kernel =
+      options.cluster.network && new KernelFaults({ ...options.platform, log: options.log }, options)
     this.#ports = new PortSender(options.platform.clock, (name, share) => this.#sendShare(name, share))
     this.#applied = wantedState(this.layout(), [])
   }

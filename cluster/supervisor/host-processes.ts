@@ -70,7 +70,9 @@ export class ProcessFiles {
       .flatMap(({ name, pid }) => (pid === undefined ? [] : [{ name, pid }]))
     try {
       this.#recorded = recordChildren(platform, paths.children, running, this.#recorded)
-      platform.files.write(paths.hostProcesses, JSON.stringify(hostProcessesOf(dir, listing)), { mode: 0o600 })
+      platform.files.write(paths.hostProcesses, JSON.stringify(hostProcessesOf(dir, listing)), {
+        mode: 0o600,
+      })
     } catch (error) {
       // A full disk must not stop the cluster. The next change retries.
       log.warn('cannot record the running processes', { error })

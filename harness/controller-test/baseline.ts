@@ -21,18 +21,24 @@ const outputLinesMax = 10
 const patienceMsMin = 35_000
 
 export class Baseline {
-  references: readonly TrialResult[] = []
   readonly config: Config
   readonly runner: Runner
   readonly known: KnownProblems
   /** By the step that was omitted: the expected state after the following one. */
   readonly #alternatives = new Map<number, Promise<readonly Snapshot[]>>()
   readonly #controls = new Map<number, readonly TrialResult[]>()
+  #references: readonly TrialResult[]
 
-  constructor(config: Config, runner: Runner, known: KnownProblems) {
+  constructor(config: Config, runner: Runner, known: KnownProblems, references: readonly TrialResult[] = []) {
     this.config = config
     this.runner = runner
     this.known = known
+    this.#references = references
+  }
+
+  /** The fault-free runs against which others are judged, the longest first. */
+  get references(): readonly TrialResult[] {
+    return this.#references
   }
 
   /** How long a fault-free run waits before its status counts as final. */
@@ -86,11 +92,11 @@ export class Baseline {
       if (result.problems.length > 0) return result
       results.push(result)
     }
-    this.references = results.sort((a, b) => b.steps.length - a.steps.length)
+    this.#references = results.sort((a, b) => b.steps.length - a.steps.length)
     return undefined
   }
 
-  /** Those that apply to every fault-free run. */
+  /** The perturbations that could be injected into every one of the references. */
   perturbations(): readonly Perturbation[] {
     const [first = [], ...others] = this.references.map(({ steps }) => planPerturbations(steps))
     return first
@@ -126,7 +132,10 @@ export class Baseline {
       .find(({ problems }) => problems.length > 0)
   }
 
-  /** A run ends where a missed step or an old spec may have given it another history than the references. */
+  /**
+   * Runs the scenario with faults. A skipped step or an old view of a spec gives the cluster another history
+   * than that of the references, so such a run ends there.
+   */
   async perturb(
     label: string,
     perturbations: readonly Perturbation[],
@@ -154,7 +163,8 @@ export class Baseline {
    */
   async explains({ steps, problems }: TrialResult): Promise<boolean> {
     const lastStep = steps.length - 1
-    // A restart makes a controller that polls act early, which shows in fields and not in what is missing.
+    // A controller that polls acts at once after a restart. Its fields are then ahead of those in a
+    // fault-free run, which must wait for the next poll to catch up.
     const waitMs = problems.every(({ type }) => type === 'different')
       ? this.patienceMs
       : this.config.recoveryMs
@@ -247,7 +257,7 @@ export function snapshotsOf(runs: readonly TrialResult[], step: number): readonl
   return runs.flatMap(({ steps }) => steps[step]?.snapshot ?? [])
 }
 
-/** For a run that is to serve as a reference. */
+/** A reference must have finished every step. */
 export function throwIfUnfinished(result: TrialResult): void {
   throwIfStepFailed(result)
   if (result.doubt === undefined) return

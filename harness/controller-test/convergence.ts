@@ -61,7 +61,7 @@ export class Convergence {
     return !haveCommonProblem(remaining, problems.slice(0, 1))
   }
 
-  /** The annotations that depend on the path, and whose meaning only the controller knows. */
+  /** Notes the annotations that depend on the earlier steps. Only the controller knows what they mean. */
   notesOf(result: TrialResult): readonly string[] {
     return [...this.#expectations]
       .flatMap(([step, evidence]) =>

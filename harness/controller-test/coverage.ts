@@ -2,16 +2,10 @@
 import { writeVerbs } from '../../cluster/library/clients/fault-proxy.ts'
 import type { Baseline } from './baseline.ts'
 import { notComparedAcrossPaths } from './convergence.ts'
-import { type Perturbation, perturbationKinds } from './perturbation.ts'
+import { perturbationKinds } from './perturbation.ts'
+import type { Progress } from './progress.ts'
 import { isWrite, plural } from './report-text.ts'
 import type { ControllerTestCoverage, ControllerTestReport, PerturbationKind } from './types.ts'
-
-export interface Progress {
-  /** Undefined until the fault-free runs are complete. */
-  readonly planned: readonly Perturbation[] | undefined
-  readonly attempted: ReadonlySet<string>
-  readonly injected: ReadonlySet<string>
-}
 
 const noWrite = 'the controller made no write'
 const noEvent = 'no step caused a watch event'
@@ -41,7 +35,7 @@ export function coverageOf(baseline: Baseline, progress: Progress): ControllerTe
       .filter((_, at) => at > 0 && steps[at]?.writes.length === 0)
       .map(({ name }) => name),
     faults: perturbationKinds.map((kind) => {
-      const own = progress.planned?.filter((one) => one.kind === kind) ?? []
+      const own = [...progress.planned.values()].filter((one) => one.kind === kind)
       const injected = own.filter(({ id }) => progress.injected.has(id)).length
       const counts = { kind, planned: own.length, injected }
       return injected > 0 ? counts : { ...counts, reason: reasonOf(kind, baseline, progress) }
@@ -55,12 +49,16 @@ export function coverageOf(baseline: Baseline, progress: Progress): ControllerTe
   }
 }
 
-function reasonOf(kind: PerturbationKind, baseline: Baseline, { planned, attempted }: Progress): string {
+function reasonOf(
+  kind: PerturbationKind,
+  baseline: Baseline,
+  { isPlanned, planned, attempted }: Progress,
+): string {
   const { faults, only, shard } = baseline.config
-  const own = planned?.filter((one) => one.kind === kind)
-  if (faults?.includes(kind) === false || (only && !own?.length)) return 'not selected'
-  if (own?.some(({ id }) => attempted.has(id))) return 'none took effect'
-  if (own === undefined || own.length > 0 || baseline.lastRecordedStep < baseline.lastGoodStep)
+  const own = [...planned.values()].filter((one) => one.kind === kind)
+  if (faults?.includes(kind) === false || (only && own.length === 0)) return 'not selected'
+  if (own.some(({ id }) => attempted.has(id))) return 'none took effect'
+  if (!isPlanned || own.length > 0 || baseline.lastRecordedStep < baseline.lastGoodStep)
     return 'the test ended first'
   if (shard && baseline.perturbations().some((one) => one.kind === kind)) return 'in other shards'
   const canBeStale = baseline.references[0]?.steps.some(({ acceptsStaleLists }) => acceptsStaleLists)

@@ -24,12 +24,12 @@ export interface Difference extends Subject {
    * - `copy`: a random value at `path` equals `original` in every reference, but not in this run.
    */
   readonly aspect: 'count' | 'deletion' | 'survival' | 'field' | 'copy'
-  /** Empty if it concerns the whole object. */
+  /** Empty if the difference concerns the whole object. */
   readonly path: string
   readonly original?: string
 }
 
-/** Unlike a number or a time, such a value does not occur twice by chance. */
+/** A value that looks random. Unlike a number or a time, it does not occur twice by chance. */
 const token = /^"(<hash \w+>|(?=.*[a-z])[^\s:]{8,})"$/i
 
 export function differencesOf(references: readonly Snapshot[], actual: Snapshot): readonly Difference[] {

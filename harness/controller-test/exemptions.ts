@@ -22,13 +22,16 @@ export const summaryPath = /^status\.(phase|state|ready|conditions\[(Ready|Avail
 export type Exemption = keyof typeof exemptions
 
 export const exemptions = {
-  /** The number must still be within the range of the references. */
+  /** The number of objects differs between the references, and this run's is within their range. */
   varyingCount: ({ aspect, expected, found }) =>
     aspect === 'count' &&
     expected.some(({ length }) => length <= found.length) &&
     expected.some(({ length }) => length >= found.length),
 
-  /** The field must still be present, and a summary must have a value that some reference has. */
+  /**
+   * A field differs between the references. It must still be present, and a summary such as `status.phase`
+   * must have a value that some reference has.
+   */
   varyingValue: ({ aspect, expected, found, path }) => {
     const values = expected.map((group) => textAt(group, path))
     if (aspect !== 'field' || allEqual(values)) return false
@@ -44,7 +47,9 @@ export const exemptions = {
     return paths.some((one) => !common.includes(one) && mapOf(one, common) === mapOf(path, common))
   },
 
-  /** Conditions whose types repeat without faults are a log. Its latest word on readiness still counts. */
+  /**
+   * Conditions whose types repeat without faults are a log. Only its latest entry on readiness is compared.
+   */
   conditionLog: ({ expected, path }) => {
     const list = /^.*\.conditions(?=\[)/.exec(path)?.[0]
     return !summaryPath.test(path) && valuesAt(expected.flat(), `${list}${historyMark}`).length > 0
@@ -63,12 +68,12 @@ export const exemptions = {
   /** Pods and objects with generated names are interchangeable, so one more replacement does no harm. */
   replacedPod: ({ aspect, id }) => aspect === 'deletion' && /^Pod |[*<]/.test(id),
 
-  /** The status then depends on when each connection times out. */
+  /** If the controller cannot reach its pods, a status depends on when each connection times out. */
   unreachablePods: ({ path }, { lacksStub }) => lacksStub && path.startsWith('status.'),
 
   /**
-   * An object may be as if the step had never happened: a Deployment has no ReplicaSet for a template that
-   * nobody saw. The size of an application must not depend on that.
+   * After a missed step, an object may look as if that step had never happened: a Deployment has no
+   * ReplicaSet for a template that nobody saw. The size of an application must still be the same.
    */
   missedStep: ({ aspect, id, path }, { withoutMissedStep }) =>
     !(path === 'spec.replicas' && /^(StatefulSet|Deployment) /.test(id)) &&
@@ -77,7 +82,8 @@ export const exemptions = {
     ),
 
   /**
-   * Nearly every controller then rolls its objects back and forth, which leaves traces. It must lose none.
+   * Nearly every controller that sees an old spec rolls its objects back and forth, which leaves traces. It
+   * must not delete any of them.
    */
   oldSpec: ({ aspect }, { hasOldSpec }) => hasOldSpec && aspect !== 'deletion',
 

@@ -66,7 +66,7 @@ export function labelOf(run: readonly Perturbation[]): string {
  */
 async function reproduce(baseline: Baseline, failed: TrialResult): Promise<TrialResult | undefined> {
   const { injected, steps } = failed
-  // The fault-free run beside this one may explain some of them at any time.
+  // The fault-free run that goes on in parallel may explain some of the problems at any time.
   const problemsNow = () => baseline.unexplained(failed).filter((one) => !baseline.known.hasAll([one]))
   const suspects = new Set<Perturbation>()
   for (let fullRuns = 0; fullRuns < reproduceRunsMax; ) {
@@ -83,7 +83,7 @@ async function reproduce(baseline: Baseline, failed: TrialResult): Promise<Trial
   return undefined
 }
 
-/** The order of writes varies between runs, so a fault is tied to the object that it hit. */
+/** Ties a fault to the name of the object that it hit, because the order of writes varies between runs. */
 function withName(baseline: Baseline, { steps }: TrialResult, one: Perturbation): Perturbation {
   if ((one.kind !== 'crash' && one.kind !== 'lose') || one.name) return one
   const { writes = [] } = steps[one.step] ?? {}
@@ -155,6 +155,6 @@ function promisingSubsets({ injected, steps }: TrialResult): readonly Run[] {
 }
 
 function allButOne({ injected }: TrialResult): readonly Run[] {
-  // Both halves of two have been tried.
+  // With two faults, `promisingSubsets` has already tried each alone.
   return injected.length <= 2 ? [] : injected.map((omitted) => injected.filter((one) => one !== omitted))
 }

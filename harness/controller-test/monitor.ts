@@ -24,7 +24,7 @@ import type { StepActivity } from './perturbation.ts'
 import { scriptOf } from './pod-rules.ts'
 import { idOf, isCustom, isLock, type Normalizer, type Snapshot } from './snapshot.ts'
 import { entryChanges, requestWrites, startLine } from './trace-events.ts'
-import type { TraceEntry } from './types.ts'
+import type { Problem, TraceEntry } from './types.ts'
 
 const tickMs = 25
 /** A tick that was stretched by a stall of this process counts as no more than this. */
@@ -58,36 +58,33 @@ export interface MonitorParts {
 export interface StepRecord extends Omit<StepActivity, 'snapshot' | 'idsByUid'> {
   /** The revision just before the controller's first write: it has seen the step but not reacted yet. */
   viewRevision?: number
-  /** The longest time after which the controller sent a request although nothing had happened. */
+  /** The longest silence after which the controller sent a request unprompted, which reveals a timer. */
   pauseMs: number
   /** The longest idle time after which an object still changed. */
   lateChangeMs: number
-  /** The longest time ahead that a status has named, as kopf's does for the retry of a handler. */
+  /** How far ahead a timestamp in a status has pointed. kopf announces the retry of a handler that way. */
   announcedDelayMs: number
   /** The reasons for which the controller exited by itself. */
   readonly exits: string[]
-  /** How often each object changed, and what changed last. */
-  readonly churn: Map<string, { readonly count: number; readonly last: string }>
+  /** How often each object changed, and what changed last. `fields` is set for an update of a few fields. */
+  readonly churn: Map<string, { readonly count: number; readonly last: string } & Pick<Problem, 'fields'>>
 }
 
 export class Monitor {
   readonly trace: TraceEntry[] = []
-  /** Of every object that has changed. */
+  /** The id of every object that has changed. */
   readonly idsByUid = new Map<unknown, string>()
   step: StepRecord = newStep()
   /** Idle time since anything happened. */
   quietMs = 0
-  /** Like the above, but ignoring changes that comparisons also ignore, such as a heartbeat timestamp. */
+  /** Idle time since a compared field changed. A heartbeat's timestamp, for example, does not reset it. */
   stableMs = 0
-  /**
-   * Like the above, but also ignoring the status and annotations of custom resources, where retries are
-   * noted.
-   */
+  /** Like `stableMs`, but a controller that only notes its retries in a custom resource does not reset it. */
   stalledMs = 0
   /** Whether the controller has sent a request since it last started. */
   isConnected = false
   readonly #parts: MonitorParts
-  /** Repeating one of these is polling, not progress. */
+  /** A request that repeats one of these is polling, and does not count as activity. */
   readonly #seenRequests = new Set<string>()
   readonly #deleteRequests = new Set<string>()
   /** The step in which each UID appeared. */
@@ -97,7 +94,7 @@ export class Monitor {
   #leaseUid: string | undefined
   /** Idle time since the controller's last request, apart from bookkeeping. */
   #silentMs = 0
-  /** When that request arrived, or an object last changed. */
+  /** When the controller's last request arrived, or an object last changed. */
   #lastEventMs = 0
   /** Idle time in this step since a compared field changed. */
   #unchangedMs = 0
@@ -205,7 +202,7 @@ export class Monitor {
     return delays.length === 0 ? undefined : Math.max(...delays)
   }
 
-  /** Of the Lease that the controller has written last. 0 if it uses no leader election. */
+  /** The duration of the Lease that the controller wrote last. 0 if it uses no leader election. */
   leaseDurationMs(): number {
     const lease = this.#parts.observer.objects.find(
       ({ kind, metadata }) => kind === 'Lease' && metadata.uid === this.#leaseUid,
@@ -225,7 +222,7 @@ export class Monitor {
       .map(idOf)
   }
 
-  /** The pods that more nodes could take. */
+  /** The pods that are unschedulable only because there are too few nodes. */
   unplaced(): readonly string[] {
     const isCrowdedOut = ({ status }: Pod): boolean =>
       status?.conditions?.some(
@@ -236,9 +233,7 @@ export class Monitor {
       .map(idOf)
   }
 
-  /**
-   * To remove an object that the step created and does not need is no loss, even if its name returns later.
-   */
+  /** Forgets the deletion of an object that lived only within the step. It is no loss to delete that. */
   #forgetTransients(): void {
     for (const uid of this.#deleteRequests) {
       if (this.#creations.get(uid) !== this.#stepIndex) continue
@@ -280,12 +275,14 @@ export class Monitor {
     if (!normalizer.isCompared(object)) return
     const id = idOf(object)
     let last: string = type
+    let fields: Problem['fields']
     if (type === 'updated' && previous) {
       const [before, after] = [normalizer.rawFields(previous), normalizer.rawFields(object)]
       const paths = Object.keys({ ...before, ...after }).filter((path) => before[path] !== after[path])
       if (paths.length === 0) return
       for (const path of paths) if (path.startsWith('status.')) this.#noteTime(after[path])
       last = `updated: ${paths.slice(0, 4).join(', ')}${paths.length > 4 ? ', …' : ''}`
+      if (paths.length <= 4) fields = paths
       const isNote = isCustom(object) && paths.every((path) => /^(status|metadata\.annotations)\./.test(path))
       if (!deepEqual(normalizer.fields(previous), normalizer.fields(object))) this.#markChanged(isNote)
     } else this.#markChanged()
@@ -294,7 +291,7 @@ export class Monitor {
     this.#lastEventMs = this.#parts.proxy.elapsedMs
     this.#snapshot = undefined
     this.idsByUid.set(object.metadata.uid, id)
-    this.step.churn.set(id, { count: (this.step.churn.get(id)?.count ?? 0) + 1, last })
+    this.step.churn.set(id, { count: (this.step.churn.get(id)?.count ?? 0) + 1, last, fields })
     const entry: TraceEntry = {
       type: 'change',
       text: `${object.kind} ${keyOf(object)} ${last}`,

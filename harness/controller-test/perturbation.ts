@@ -28,7 +28,7 @@ export const perturbationKinds: readonly PerturbationKind[] = [
 export type Perturbation = {
   readonly id: string
   readonly step: number
-  /** The reference run suggests that it can do lasting harm, so it is tried early. */
+  /** The reference run suggests that this fault can do lasting harm, so it is tried early. */
   readonly isDangerous?: boolean
   /** For `stale`. Such a run is judged only by its deletions, so it has no other faults. */
   readonly isCustomOnly?: boolean
@@ -52,7 +52,7 @@ export type Perturbation = {
 export interface StepActivity {
   readonly writes: Write[]
   readonly events: { readonly resource: string; readonly key: string; readonly resourceVersion?: string }[]
-  /** It listed with `resourceVersion=0`, or streamed its first list. */
+  /** The controller listed with `resourceVersion=0`, or streamed its first list. */
   acceptsStaleLists: boolean
   readonly snapshot: Snapshot
   readonly idsByUid: ReadonlyMap<unknown, string>
@@ -149,7 +149,7 @@ function externalEvents({ writes, events }: StepActivity): StepActivity['events'
 export interface RunPlan {
   /** Each injects all perturbations of one kind, the most dangerous first. Most bugs show in these. */
   readonly batches: readonly (readonly Perturbation[])[]
-  /** Faults can mask each other, so each is then also the only one in its step. Dangerous ones come first. */
+  /** Faults in a batch can mask each other, so each is also tried as the only one in its step. Dangerous ones come first. */
   readonly singles: readonly Perturbation[]
 }
 

@@ -58,10 +58,9 @@ function keysOf(problem: Problem): readonly string[] {
   return problem.type === 'different' ? pathsOf(problem).map((path) => `${title} ${path}`) : [title]
 }
 
-function pathsOf({ type, details }: Problem): readonly string[] {
+function pathsOf({ type, details, fields = [] }: Problem): readonly string[] {
   if (type === 'different') return details.flatMap((line) => /^[-+] (.+?): /.exec(line)?.[1] ?? [])
-  const changed = type === 'never settles' ? /last updated: ([^…]+)$/.exec(details[0] ?? '') : null
-  return changed?.[1]?.split(', ') ?? []
+  return fields
 }
 
 /** A dot can also be part of a key, so a path is cut only at a list item or after its first field. */

@@ -8,7 +8,7 @@ import type { Snapshot } from './snapshot.ts'
 
 /** The size of a workload, and what it runs. */
 const workloadPath = /\.(\w*[rR]eplicas|parallelism|completions|suspend|paused|image|(requests|limits)\.\w+)$/
-/** A random token is unlikely to contain a text of this length. */
+/** A random token is unlikely to contain a given text of this length by chance. */
 const embeddedLengthMin = 6
 
 export function isRace(difference: Difference, states: readonly Snapshot[]): boolean {

@@ -8,7 +8,7 @@ import { defined } from '../../lib/platform/assert.ts'
 import { changesIn, suspectOf } from '../../lib/trace/objects.ts'
 import { decodeReport } from '../../lib/trace/trace.ts'
 import { common, create, onBoats, putMap } from './boats.fixture.ts'
-import { unmetCondition } from './condition.ts'
+import { unmetCondition } from './scenario.ts'
 import { reportPage } from './report-trace.ts'
 import { entryChanges, eventsOf, requestWrites } from './trace-events.ts'
 

@@ -1,7 +1,10 @@
 /** Describes what the controller does without faults, and what in that would weaken the test. */
 import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import type { Baseline } from './baseline.ts'
-import { tally } from './report-text.ts'
+import type { Config } from './config.ts'
+import { plural, tally } from './report-text.ts'
+import type { Results } from './results.ts'
+import { changeText, type Outline, stepFiles } from './samples/outline.ts'
 import { variationsOf } from './verdict.ts'
 
 export interface Review {
@@ -11,7 +14,7 @@ export interface Review {
   readonly notes: readonly string[]
   /** False if faults could show nothing, because the controller does no work or is blocked. */
   readonly isTestable: boolean
-  /** Why its work stays unfinished, so that paths to a state cannot be compared. */
+  /** Why the controller's work stays unfinished, so that paths to a state cannot be compared. */
   readonly obstacle: string | false
 }
 
@@ -64,6 +67,30 @@ export function reviewOf(baseline: Baseline): Review {
     isTestable: hasWrites && !isBlocked && !ignoresSamples,
     obstacle: lacksStub ? 'the controller cannot reach its pods' : unplaced.length > 0 && 'a pod has no node',
   }
+}
+
+/** Tells the user what was generated from the samples. `isFutile` if no fault will be tested. */
+export function describeOutline(
+  results: Results,
+  config: Config,
+  { outline, isFutile }: { readonly outline: Outline; readonly isFutile: boolean },
+): void {
+  const { changes, badChange, holdsJobs, holdsPods } = outline
+  const count = plural(config.steps.length - 1, 'step')
+  results.tell({ text: `generated ${count} with seed ${config.seed ?? 1}`, steps: stepFiles(outline) })
+  for (const change of changes) results.tell({ text: `  change     ${changeText(change)}` })
+  if (badChange) results.tell({ text: `  bad value  ${changeText(badChange)}` })
+  if (isFutile) return
+  if (holdsJobs)
+    results.notes.add('the Jobs were kept running, so that every step finds them in the same state')
+  if (holdsPods)
+    results.advise('without a stub the controller stops working, so its pods are kept from becoming ready')
+  if (changes.length === 0)
+    results.notes.add(
+      'no valid change to the samples was found, so updates were not tested; add one to the files of --save-steps',
+    )
+  if (!badChange)
+    results.notes.add('no bad value was found that the samples may have, so recovery was not tested')
 }
 
 /** Kubernetes may or may not see a pod template that the controller replaces at once. */

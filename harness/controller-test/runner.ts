@@ -30,27 +30,30 @@ interface Placement {
   readonly notes: readonly string[]
 }
 
+interface RunnerConfig extends Config {
+  /** Called as soon as a fault-free run shows that the controller lacks something. */
+  readonly onAdvice?: (text: string) => void
+}
+
 const handshakeTimeoutMs = 5000
 
 export class Runner {
   runs = 0
   /** The trace of the first run that ended without a verdict. */
   inconclusiveTrace: TrialResult['trace'] | undefined
-  /** Told as soon as a fault-free run shows that the controller lacks something. */
-  onAdvice: (text: string) => void = () => {}
   /** The runs that were in progress when the test ended, as they were at that moment. */
   readonly unfinished: UnfinishedRun[] = []
   readonly placement: Placement
-  readonly #config: Config
+  readonly #config: RunnerConfig
   readonly #permits: Semaphore
   readonly #normalizer: Normalizer
   readonly #idle: Sandbox[] = []
   readonly #pending = new Set<Promise<unknown>>()
   #installed: Promise<Snapshot> | undefined
-  /** After the controller's first start, in which it may have generated keys. */
+  /** The cluster after the controller's first start, in which the controller may have generated keys. */
   #initialized: Snapshot | undefined
 
-  private constructor(config: Config, placement: Placement) {
+  private constructor(config: RunnerConfig, placement: Placement) {
     this.#config = config
     this.placement = placement
     this.#normalizer = new Normalizer(config.ignore)
@@ -58,7 +61,7 @@ export class Runner {
   }
 
   /** @throws Error if stubs are wanted and the machine cannot provide them */
-  static async create(config: Config): Promise<Runner> {
+  static async create(config: RunnerConfig): Promise<Runner> {
     return new Runner(config, await placementOf(config))
   }
 
@@ -136,7 +139,7 @@ export class Runner {
             standIn?.refresh()
         },
         onOutput: (line) => {
-          if (!plan.perturbations) for (const text of missingThings([line])) this.onAdvice(text)
+          if (!plan.perturbations) for (const text of missingThings([line])) this.#config.onAdvice?.(text)
         },
         isServing: async () => (await Promise.all(ports.map(acceptsTls))).every(Boolean),
         sleep: (ms) => backend.track(sleepOnAll([backend.platform.clock, ...realClocks], ms)),
@@ -144,7 +147,7 @@ export class Runner {
       trial = new Trial(config, plan, parts)
       cleanups.push(this.#keepIfCutShort(trial))
       result = await trial.run(cluster, async ({ writes }) => {
-        // A snapshot has no Leases, but it would keep an older kind of lock held.
+        // A snapshot omits Leases. A lock in a ConfigMap or an Endpoints would stay held in later runs.
         const isUseful = project && plan.isCold && writes.length > 0 && !observer.objects.some(isLock)
         if (isUseful) this.#initialized ??= await openSnapshot(await cluster.snapshot())
       })
@@ -181,9 +184,9 @@ export class Runner {
       credentials: { token, certificateAuthority },
     }
     const standIn = project && pod && new StandIn({ ...parts, project, pod })
-    sandbox.attach(kubeconfig)
-    sandbox.onUnreachable = (target) =>
-      controller.log(unreachableText(target, observer.state.list('Service')))
+    sandbox.attach(kubeconfig, (target) =>
+      controller.log(unreachableText(target, observer.state.list('Service'))),
+    )
     controller.launchOf = (command) => standIn?.launch(command) ?? sandbox.launch({ command })
     return standIn
   }

@@ -4,6 +4,8 @@
  * 1. Two fault-free runs of the first step, and a crash after each of its writes.
  * 2. Two fault-free runs of all steps, a crash after each other write, and stale views before deletions.
  * 3. The checks without faults, the other faults, and shrinking.
+ *
+ * `results.ts` collects what the search finds, and `progress.ts` counts its runs and its time.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
@@ -13,7 +15,7 @@ import { type Config, withStartup } from './config.ts'
 import { Convergence } from './convergence.ts'
 import { coverageOf } from './coverage.ts'
 import { firstPlan, timingFor } from './first-run.ts'
-import { confirm, labelOf, minimize, timingAdvice, titleOf } from './investigation.ts'
+import { confirm, labelOf, timingAdvice, titleOf } from './investigation.ts'
 import {
   divide,
   pack,
@@ -22,29 +24,22 @@ import {
   perturbationKinds,
   planRuns,
 } from './perturbation.ts'
-import { haveCommonProblem, ignoreRulesOf, KnownProblems } from './problems.ts'
-import { plural, problemTitle, tally } from './report-text.ts'
-import { type Review, reviewOf } from './review.ts'
+import { haveCommonProblem } from './problems.ts'
+import { Progress, TimeShortage } from './progress.ts'
+import { plural, tally } from './report-text.ts'
+import { type Confirmed, Results } from './results.ts'
+import { describeOutline, type Review, reviewOf } from './review.ts'
 import { Runner } from './runner.ts'
-import { changeText, type Outline, stepFiles } from './samples/outline.ts'
+import { type Outline, stepFiles } from './samples/outline.ts'
 import { probeSamples } from './samples/probe.ts'
-import { convergenceOf, shrinkOutline, withSteps } from './samples/shrink.ts'
 import { stepsOfFiles } from './scenario.ts'
-import { TimeBudget, TimeShortage } from './time-budget.ts'
+import { convergenceOf, shrinkAll } from './shrink.ts'
 import type { TrialResult } from './trial.ts'
-import type { ControllerTestProgress, ControllerTestReport, Finding, Problem } from './types.ts'
+import type { ControllerTestReport } from './types.ts'
 import { describeUnfinished, keepsExiting } from './unfinished-run.ts'
 import { variationsOf } from './verdict.ts'
 
 type Run = readonly Perturbation[]
-
-/** A finding that has not been shrunk yet. */
-interface Confirmed {
-  finding: Finding
-  readonly outline: Outline | undefined
-  /** Set if it needs faults. */
-  readonly run?: TrialResult
-}
 
 /** Fault-free runs that may be added to tell a race from a step that ended too early. */
 const raceRunsMax = 3
@@ -67,12 +62,14 @@ export class UntestableError extends Error {
 export async function search(config: Config, clock: Clock): Promise<ControllerTestReport> {
   const ended = new AbortController()
   const end = (): void => ended.abort()
-  const runner = await Runner.create({ ...config, signal: ended.signal })
+  const results = new Results(config.onProgress)
+  const onAdvice = (text: string): void => results.advise(text)
+  const runner = await Runner.create({ ...config, signal: ended.signal, onAdvice })
   const timer = config.timeMs === undefined ? undefined : clock.setTimer(config.timeMs, end)
   if (config.signal?.aborted) end()
   config.signal?.addEventListener('abort', end)
   try {
-    return await new Search(new Baseline(config, runner, new KnownProblems()), clock).run(ended.signal)
+    return await new Search(new Baseline(config, runner, results.known), results, clock).run(ended.signal)
   } finally {
     end()
     timer?.cancel()
@@ -82,34 +79,24 @@ export async function search(config: Config, clock: Clock): Promise<ControllerTe
 }
 
 class Search {
-  readonly #budget: TimeBudget
-  readonly #findings: Finding[] = []
-  readonly #doubts = new Set<string>()
-  readonly #notes = new Set<string>()
-  readonly #confirmed: Confirmed[] = []
-  /** Without the runs that crash the controller many times, which take much longer than the rest. */
-  readonly #usualDurationsMs: number[] = []
-  readonly #attempted = new Set<string>()
-  readonly #injected = new Set<string>()
+  readonly #results: Results
+  readonly #progress: Progress
   /** One failure is investigated at a time, so that the next one can be recognized as the same. */
   readonly #investigating = new Semaphore(1)
-  /** Failures that are neither findings nor doubts yet. */
-  readonly #unconfirmed = new Set<string>()
+  /** The first run replaces it, when it has chosen the steps and the settle time. */
   #baseline: Baseline
+  /** Set if the steps are generated from samples. */
   #outline: Outline | undefined
-  #planned: Run | undefined
-  #runs = { total: 0, started: 0, done: 0 }
+  /** Set at the first finding, unless the user has asked for `keepGoing`. */
   #isStopped = false
-  /** The duration of the first run with faults. */
-  #firstRunMs: number | undefined
   #reportedLines = 0
   /** The last step that a finished run with faults was to reach. */
   #testedStep = -1
 
-  constructor(baseline: Baseline, clock: Clock) {
+  constructor(baseline: Baseline, results: Results, clock: Clock) {
     this.#baseline = baseline
-    this.#budget = new TimeBudget(clock, baseline.config.timeMs)
-    baseline.runner.onAdvice = (text) => this.#advise(text)
+    this.#results = results
+    this.#progress = new Progress(clock, baseline.runner.placement.jobs, baseline.config.timeMs)
   }
 
   get #config(): Config {
@@ -117,7 +104,7 @@ class Search {
   }
 
   get #mustShrink(): boolean {
-    return this.#confirmed.length > 0 && this.#budget.isShrinkingDue
+    return this.#results.confirmed.length > 0 && this.#progress.isShrinkingDue
   }
 
   async run(ended: AbortSignal): Promise<ControllerTestReport> {
@@ -126,81 +113,71 @@ class Search {
     } catch (error) {
       const isCutShort = ended.aborted || error instanceof TimeShortage
       this.#noteUnfinishedRuns()
-      if (!isCutShort) this.#doubts.add(messageOf(error))
-      else if (this.#config.signal?.aborted) this.#doubts.add('the test was interrupted')
+      if (!isCutShort) this.#results.doubts.add(messageOf(error))
+      else if (this.#config.signal?.aborted) this.#results.doubts.add('the test was interrupted')
       else this.#noteTimeLimit()
-      for (const { finding, outline } of this.#confirmed) this.#add(finding, outline)
-      if (!isCutShort && this.#findings.length === 0) throw new UntestableError(error, this.#result())
+      for (const { finding, outline } of this.#results.confirmed) this.#results.add(finding, outline)
+      if (!isCutShort && this.#results.findings.length === 0) throw new UntestableError(error, this.#result())
     }
     return this.#result()
   }
 
   #result(): ControllerTestReport {
-    for (const title of this.#unconfirmed)
-      this.#doubts.add(`seen but not yet confirmed: ${title}; that needs more time`)
     const baseline = this.#baseline
     const varying = this.#config.steps.flatMap(
       (_, step) => variationsOf(baseline.evidence(step).references).fields,
     )
-    const inconclusive = this.#doubts.size > 0 ? 'unknown' : 'held'
+    const summary = this.#results.summary()
+    const { planned, injected } = this.#progress
     return {
-      result: this.#findings.length > 0 ? 'violated' : inconclusive,
-      findings: [...this.#findings],
-      doubts: [...this.#doubts],
-      notes: [...this.#notes],
+      ...summary,
       varyingFields: [...new Set(varying)],
-      coverage: coverageOf(baseline, {
-        planned: this.#planned,
-        attempted: this.#attempted,
-        injected: this.#injected,
-      }),
+      coverage: coverageOf(baseline, this.#progress),
       runs: baseline.runner.runs,
-      perturbations: { planned: this.#planned?.length ?? 0, injected: this.#injected.size },
+      perturbations: { planned: planned.size, injected: injected.size },
       referenceTrace: baseline.references[0]?.trace ?? [],
-      ...(this.#doubts.size > 0 && { inconclusiveTrace: baseline.runner.inconclusiveTrace }),
+      ...(summary.doubts.length > 0 && { inconclusiveTrace: baseline.runner.inconclusiveTrace }),
     }
   }
 
-  /**
-   * A wrong state is only noted, because a correct controller may take until the recovery time to repair it.
-   */
+  /** The wrong state of a run that was cut short is only a note: the controller might still have repaired it. */
   #noteUnfinishedRuns(): void {
     const { runner } = this.#baseline
     for (const run of runner.unfinished) {
-      for (const { id } of run.injected)
-        if (this.#planned?.some((one) => one.id === id)) this.#injected.add(id)
+      for (const { id } of run.injected) if (this.#progress.planned.has(id)) this.#progress.injected.add(id)
       const text = describeUnfinished(run)
-      // Once the search has stopped, runs only repeat what is reported already.
+      // After the search has stopped, a run can only repeat the finding that stopped it.
       if (text === undefined || this.#isStopped) continue
       if (keepsExiting(run)) this.#doubt(text, run)
-      else this.#notes.add(text)
+      else this.#results.notes.add(text)
     }
   }
 
   #noteTimeLimit(): void {
-    const { done, total } = this.#runs
+    const { done, total } = this.#progress.runs
     const tested = this.#config.steps[this.#testedStep]
-    if (this.#confirmed.some(({ finding }) => finding.perturbations.length > 1))
-      this.#notes.add(
+    if (this.#results.confirmed.some(({ finding }) => finding.perturbations.length > 1))
+      this.#results.notes.add(
         'the time limit ended the shrinking, so a finding may list faults that it does not need',
       )
     if (this.#isStopped) return
     if (tested && this.#testedStep === this.#baseline.lastGoodStep)
-      this.#notes.add(
-        `the time limit ended the test after ${done} of ${total} perturbed runs${this.#timeLeft()}`,
+      this.#results.notes.add(
+        `the time limit ended the test after ${done} of ${total} perturbed runs${this.#progress.timeLeft}`,
       )
     else {
-      const faults = this.#injected.size > 0 ? 'the recovery from any fault' : 'any fault'
+      const faults = this.#progress.injected.size > 0 ? 'the recovery from any fault' : 'any fault'
       const extent = tested ? `the steps after ${tested.name}` : faults
-      this.#doubts.add(`the time limit is too short to test ${extent}; ${this.#budget.advice}`)
+      this.#results.doubts.add(`the time limit is too short to test ${extent}; ${this.#progress.advice}`)
     }
   }
 
   async #test(): Promise<void> {
     const { project, only } = this.#config
-    for (const note of [...this.#config.notes, ...this.#baseline.runner.placement.notes]) this.#advise(note)
+    for (const note of [...this.#config.notes, ...this.#baseline.runner.placement.notes])
+      this.#results.advise(note)
     if (project)
-      this.#report({
+      this.#results.tell({
         text: `the controller runs as ${project.workload.object.kind} ${project.workload.name}`,
       })
     if (!(await this.#runFirst())) return
@@ -208,13 +185,13 @@ class Search {
     const { lastGoodStep, lastRecordedStep } = baseline
     const isStaged = !only && !baseline.lacksStub && lastRecordedStep > 0 && lastRecordedStep < lastGoodStep
     if (isStaged && !((await this.#record(lastRecordedStep)) && (await this.#crashFirstSteps())))
-      return this.#shrinkAll()
+      return shrinkAll(baseline, this.#results)
     const review = await this.#record(lastGoodStep)
-    // A Job that was kept running also runs under settings that would not have let it start.
+    // Paths cannot be compared while pods are held: a held Job outlives a change that would have prevented it.
     const { holdsPods, holdsJobs } = this.#outline ?? {}
     const hold = (holdsPods && 'the pods are kept unready') || (holdsJobs && 'the Jobs are kept running')
     if (review) await this.#explore(hold || review.obstacle)
-    await this.#shrinkAll()
+    await shrinkAll(baseline, this.#results)
   }
 
   /**
@@ -231,77 +208,44 @@ class Search {
     const timing = timingFor(config, result)
     const settleMs = timing?.settleMs
     const steps = probe ? withStartup(stepsOfFiles(stepFiles(probe.outline))) : config.steps
-    const baseline = new Baseline({ ...config, ...timing, steps }, runner, known)
+    const references = result.problems.length === 0 ? [result] : []
+    const baseline = new Baseline({ ...config, ...timing, steps }, runner, known, references)
     this.#baseline = baseline
     this.#outline = probe?.outline
-    if (result.problems.length === 0) baseline.references = [result]
     const isFutile = !baseline.lacksStub && !reviewOf(baseline).isTestable
-    if (probe) this.#describe(probe.outline, isFutile)
+    if (probe) describeOutline(this.#results, baseline.config, { outline: probe.outline, isFutile })
     if (settleMs)
-      this.#report({ text: `the controller acts on a timer, so --settle is ${settleMs / 1000}s`, settleMs })
-    if (result.problems.length > 0) this.#add(baseline.findingOf(result), this.#outline)
+      this.#results.tell({
+        text: `the controller acts on a timer, so --settle is ${settleMs / 1000}s`,
+        settleMs,
+      })
+    if (result.problems.length > 0) this.#results.add(baseline.findingOf(result), this.#outline)
     else if (isFutile) this.#review()
-    else this.#expect(this.#budget.elapsedMs)
+    else this.#progress.estimate(baseline, this.#progress.elapsedMs)
     return !isFutile && result.problems.length === 0
-  }
-
-  #describe(outline: Outline, isFutile: boolean): void {
-    const { changes, badChange, holdsJobs, holdsPods } = outline
-    const count = plural(this.#config.steps.length - 1, 'step')
-    this.#report({
-      text: `generated ${count} with seed ${this.#config.seed ?? 1}`,
-      steps: stepFiles(outline),
-    })
-    for (const change of changes) this.#report({ text: `  change     ${changeText(change)}` })
-    if (badChange) this.#report({ text: `  bad value  ${changeText(badChange)}` })
-    if (isFutile) return
-    if (holdsJobs)
-      this.#notes.add('the Jobs were kept running, so that every step finds them in the same state')
-    if (holdsPods)
-      this.#advise('without a stub the controller stops working, so its pods are kept from becoming ready')
-    if (changes.length === 0)
-      this.#notes.add(
-        'no valid change to the samples was found, so updates were not tested; add one to the files of --save-steps',
-      )
-    if (!badChange)
-      this.#notes.add('no bad value was found that the samples may have, so recovery was not tested')
   }
 
   /** Records and checks the references up to a step. Returns their review, if faults can be tested. */
   async #record(lastStep: number): Promise<Review | undefined> {
     const baseline = this.#baseline
-    const startMs = this.#budget.elapsedMs
+    const startMs = this.#progress.elapsedMs
     const runCount = baseline.lastRecordedStep === lastStep || baseline.runner.placement.jobs > 1 ? 1 : 2
     const failed = await baseline.record(lastStep)
-    if (failed) this.#add(baseline.findingOf(failed), this.#outline)
+    if (failed) this.#results.add(baseline.findingOf(failed), this.#outline)
     const review = failed ? undefined : this.#review()
     if (!review?.isTestable) return undefined
-    const runMs = (this.#budget.elapsedMs - startMs) / runCount
+    const runMs = (this.#progress.elapsedMs - startMs) / runCount
     for (let step = 0; step <= lastStep; step += 1) await this.#checkRace(step)
-    this.#expect(runMs)
+    this.#progress.estimate(baseline, runMs)
     return this.#isStopped ? undefined : review
-  }
-
-  /** Revises the estimate, given the duration of the latest fault-free run. @throws TimeShortage */
-  #expect(runMs: number): void {
-    const { lastGoodStep, lastRecordedStep, references, runner } = this.#baseline
-    const wholeMs = (runMs * (lastGoodStep + 1)) / (lastRecordedStep + 1)
-    // Until some have been timed, crashes are taken to double the length of a run.
-    const crashes = this.#baseline
-      .perturbations()
-      .filter(({ id, kind }) => kind === 'crash' && !this.#attempted.has(id))
-    const crashMs = (this.#firstRunMs ?? 0) / (this.#attempted.size || 1) / runner.placement.jobs
-    const nextMs = Math.max((references.length < 2 ? 3 : 2) * runMs, crashes.length * crashMs)
-    const laterMs = lastRecordedStep < lastGoodStep ? (runner.placement.jobs > 1 ? 3 : 4) * wholeMs : 0
-    this.#budget.expect(nextMs + laterMs, nextMs)
   }
 
   #review(): Review {
     const review = reviewOf(this.#baseline)
-    for (const text of review.lines.slice(this.#reportedLines)) this.#report({ text })
+    for (const text of review.lines.slice(this.#reportedLines)) this.#results.tell({ text })
     this.#reportedLines = review.lines.length
-    for (const doubt of review.doubts) this.#doubts.add(doubt)
-    for (const note of review.notes) this.#advise(note)
+    for (const doubt of review.doubts) this.#results.doubts.add(doubt)
+    for (const note of review.notes) this.#results.advise(note)
     return review
   }
 
@@ -309,11 +253,11 @@ class Search {
   async #crashFirstSteps(): Promise<boolean> {
     const crashes = this.#baseline.perturbations().filter(({ kind }) => kind === 'crash')
     const { batches } = planRuns(crashes, this.#config.shard)
-    this.#planned = batches.flat()
-    this.#runs.total = batches.length
+    this.#progress.plan(batches)
     await this.#drain([...batches], batches)
     const { name } = this.#config.steps[this.#baseline.lastRecordedStep] ?? {}
-    if (this.#isStopped) this.#notes.add(`the test stopped early; --keep-going tests the steps after ${name}`)
+    if (this.#isStopped)
+      this.#results.notes.add(`the test stopped early; --keep-going tests the steps after ${name}`)
     return !this.#isStopped
   }
 
@@ -327,19 +271,19 @@ class Search {
     const seen = baseline.race(step)
     if (seen === undefined) return false
     const title = `${titleOf(baseline.findingOf(seen))} (${seen.problems[0]?.details.join(', ')})`
-    this.#unconfirmed.add(title)
+    this.#results.unconfirmed.add(title)
     const isLate = (): boolean => baseline.lateChangeMs(step) > this.#config.settleMs
     // A race may depend on how soon a step follows the one before it, so both paces are tried.
     for (let count = 0; count < raceRunsMax && !baseline.race(step, patienceMs) && !isLate(); count += 1)
       await baseline.control(step, patienceMs, { isUnhurried: count % 2 === 0 })
-    this.#unconfirmed.delete(title)
+    this.#results.unconfirmed.delete(title)
     const race = baseline.race(step, patienceMs)
     const causes = ['none: two identical runs settled differently']
-    if (race) this.#add({ ...baseline.findingOf(race), causes }, this.#outline)
-    else this.#doubts.add(`fault-free runs disagree: ${title}; ${baseline.settleAdvice(step)}`)
+    if (race) this.#results.add({ ...baseline.findingOf(race), causes }, this.#outline)
+    else this.#results.doubts.add(`fault-free runs disagree: ${title}; ${baseline.settleAdvice(step)}`)
     // Every further run would be judged by a state that was not final.
     if (!race && isLate()) this.#isStopped = !this.#config.keepGoing
-    // Later runs must get past it.
+    // Later runs must not report this race again.
     baseline.known.add(seen.problems)
     return true
   }
@@ -347,7 +291,7 @@ class Search {
   async #checkPaths(obstacle: string | false): Promise<void> {
     const convergence = new Convergence(this.#baseline)
     if (convergence.isWanted && obstacle)
-      this.#advise(`paths and recovery were not checked, because ${obstacle}`)
+      this.#results.advise(`paths and recovery were not checked, because ${obstacle}`)
     if (obstacle) return
     await this.#checkConvergence(convergence, this.#outline)
     for (const changes of [this.#outline?.ignoredChanges, this.#outline?.metadataChanges]) {
@@ -361,15 +305,15 @@ class Search {
   async #checkConvergence(convergence: Convergence, outline: Outline | undefined): Promise<void> {
     while (convergence.isWanted && !this.#mustShrink) {
       const failed = await convergence.check('checking that states do not depend on their history')
-      if (failed.doubt) this.#doubts.add(`without faults, ${failed.doubt}`)
-      for (const note of convergence.notesOf(failed)) this.#notes.add(note)
+      if (failed.doubt) this.#results.doubts.add(`without faults, ${failed.doubt}`)
+      for (const note of convergence.notesOf(failed)) this.#results.notes.add(note)
       if (this.#baseline.known.hasAll(failed.problems)) return
       const title = titleOf(convergence.findingOf(failed))
-      this.#report({ text: `without faults: ${title}` })
-      this.#unconfirmed.add(title)
+      this.#results.tell({ text: `without faults: ${title}` })
+      this.#results.unconfirmed.add(title)
       const isExplained = await convergence.explains(failed)
       const again = isExplained ? undefined : await convergence.check('confirming', failed.steps.length - 1)
-      this.#unconfirmed.delete(title)
+      this.#results.unconfirmed.delete(title)
       if (again === undefined) continue
       if (!haveCommonProblem(again.problems, failed.problems.slice(0, 1)))
         return this.#doubt(
@@ -386,19 +330,17 @@ class Search {
     const all = only?.map((id) => parsePerturbation(id, steps.length)) ?? this.#baseline.perturbations()
     const plan = only ? { batches: [all], singles: [] } : planRuns(all, shard)
     const batches = plan.batches
-      .map((batch) => batch.filter(({ id }) => !this.#attempted.has(id)))
+      .map((batch) => batch.filter(({ id }) => !this.#progress.attempted.has(id)))
       .filter(({ length }) => length > 0)
       .flatMap((batch) => (!only && batch[0]?.kind === 'crash' ? divide(batch, jobs) : [batch]))
     const queue = [...batches, ...pack(plan.singles)]
-    const byId = new Map([...(this.#planned ?? []), ...queue.flat()].map((one) => [one.id, one]))
-    const planned = [...byId.values()]
+    this.#progress.plan(queue)
+    const planned = [...this.#progress.planned.values()]
     const kinds = tally(
       perturbationKinds.flatMap((kind) => planned.flatMap((one) => (one.kind === kind ? kind : []))),
     )
-    this.#planned = planned
-    this.#runs.total += queue.length
-    this.#report({
-      text: `${plural(planned.length, 'perturbation')} in ${plural(this.#runs.total, 'run')}: ${kinds}`,
+    this.#results.tell({
+      text: `${plural(planned.length, 'perturbation')} in ${plural(this.#progress.runs.total, 'run')}: ${kinds}`,
     })
     const dangerous = batches.filter((batch) =>
       batch.some(({ kind, isDangerous }) => isDangerous || kind === 'crash'),
@@ -406,64 +348,52 @@ class Search {
     await this.#drain(queue.splice(0, Math.max(dangerous.length, jobs)), batches)
     if (!only && (shard?.index ?? 1) === 1) await this.#checkPaths(obstacle)
     await this.#drain(queue, batches)
-    const left = this.#runs.total - this.#runs.done
+    const left = this.#progress.runs.total - this.#progress.runs.done
     if (left > 0 && this.#isStopped)
-      this.#notes.add(`the test stopped early, with ${plural(left, 'run')} left for --keep-going`)
+      this.#results.notes.add(`the test stopped early, with ${plural(left, 'run')} left for --keep-going`)
     else if (left > 0) this.#noteTimeLimit()
-    if (this.#injected.size === 0 && (planned.length > 0 || all.length === 0))
-      this.#doubts.add('no perturbation took effect, so nothing was tested')
+    if (this.#progress.injected.size === 0 && (planned.length > 0 || all.length === 0))
+      this.#results.doubts.add('no perturbation took effect, so nothing was tested')
   }
 
   async #drain(queue: Run[], batches: readonly Run[]): Promise<void> {
     const work = async (): Promise<void> => {
       for (let run = queue.shift(); run && !this.#isStopped && !this.#mustShrink; run = queue.shift()) {
-        this.#runs.started += 1
-        const label = `run ${this.#runs.started} of ${this.#runs.total}${this.#timeLeft()}: ${labelOf(run)}`
+        this.#progress.runs.started += 1
+        const label = `run ${this.#progress.runs.started} of ${this.#progress.runs.total}${this.#progress.timeLeft}: ${labelOf(run)}`
         const isBatch = batches.includes(run)
         const { durationMs, unreached } = await this.#try(label, run, isBatch ? undefined : run.at(-1)?.step)
-        this.#firstRunMs ??= durationMs
-        if (!isBatch || run[0]?.kind !== 'crash') this.#usualDurationsMs.push(durationMs)
-        this.#runs.done += 1
+        this.#progress.finishRun(durationMs, { hasManyCrashes: isBatch && run[0]?.kind === 'crash' })
         if (!isBatch && unreached.length > 0 && unreached.length < run.length) {
           queue.push(unreached)
-          this.#runs.total += 1
+          this.#progress.plan([unreached])
         }
       }
     }
     await Promise.all(Array.from({ length: this.#baseline.runner.placement.jobs }, work))
   }
 
-  /** From the median, because the few runs with a failure take much longer than the rest. */
-  #timeLeft(): string {
-    const durationsMs = this.#usualDurationsMs
-    const medianMs = durationsMs.toSorted((a, b) => a - b)[Math.floor((durationsMs.length - 1) / 2)]
-    if (medianMs === undefined) return ''
-    const seconds =
-      (medianMs * (this.#runs.total - this.#runs.done)) / this.#baseline.runner.placement.jobs / 1000
-    return `, about ${seconds < 90 ? `${Math.ceil(seconds)} s` : `${Math.round(seconds / 60)} min`} left`
-  }
-
-  /** A run that led to a finding is repeated, to get past that finding. */
+  /** Repeats a run that led to a finding, so that the run can get past that finding to its later faults. */
   async #try(label: string, run: Run, lastStep?: number): Promise<{ durationMs: number; unreached: Run }> {
     for (;;) {
-      const startMs = this.#budget.elapsedMs
+      const startMs = this.#progress.elapsedMs
       const result = await this.#baseline.perturb(label, run, { lastStep })
       const unreached = run.filter(({ step }) => step >= result.steps.length)
-      const outcome = { durationMs: this.#budget.elapsedMs - startMs, unreached }
-      for (const one of run) if (!unreached.includes(one)) this.#attempted.add(one.id)
-      for (const { id } of result.injected) this.#injected.add(id)
+      const outcome = { durationMs: this.#progress.elapsedMs - startMs, unreached }
+      for (const one of run) if (!unreached.includes(one)) this.#progress.attempted.add(one.id)
+      for (const { id } of result.injected) this.#progress.injected.add(id)
       this.#testedStep = this.#baseline.lastRecordedStep
-      if (result.doubt) this.#doubts.add(`with ${labelOf(run)}, ${result.doubt}`)
+      if (result.doubt) this.#results.doubts.add(`with ${labelOf(run)}, ${result.doubt}`)
       if (this.#baseline.known.hasAll(result.problems)) return outcome
       const title = `${titleOf(this.#baseline.findingOf(result))}, with ${labelOf(result.injected)}`
-      this.#unconfirmed.add(title)
+      this.#results.unconfirmed.add(title)
       const isExplained = await this.#investigating
         .run(() => this.#investigate(result, title))
         .catch((error: unknown) => {
           this.#baseline.runner.inconclusiveTrace = result.trace
           throw error
         })
-      this.#unconfirmed.delete(title)
+      this.#results.unconfirmed.delete(title)
       if (!isExplained || this.#isStopped) return outcome
     }
   }
@@ -472,9 +402,9 @@ class Search {
   async #investigate(failed: TrialResult, title: string): Promise<boolean> {
     const baseline = this.#baseline
     if (this.#isStopped || baseline.known.hasAll(failed.problems)) return true
-    this.#report({ text: `with ${labelOf(failed.injected)}: ${titleOf(baseline.findingOf(failed))}` })
+    this.#results.tell({ text: `with ${labelOf(failed.injected)}: ${titleOf(baseline.findingOf(failed))}` })
     const confirmed = await confirm(baseline, failed)
-    this.#unconfirmed.delete(title)
+    this.#results.unconfirmed.delete(title)
     if ((await this.#checkRace(failed.steps.length - 1)) && baseline.known.hasAll(failed.problems))
       return true
     if (typeof confirmed === 'string') this.#doubt(confirmed, failed)
@@ -485,68 +415,15 @@ class Search {
   }
 
   #confirm(confirmed: Confirmed): void {
-    this.#confirmed.push(confirmed)
+    this.#results.confirmed.push(confirmed)
     this.#baseline.known.add(confirmed.finding.problems)
-    this.#report({
+    this.#results.tell({
       text: `confirmed ${titleOf(confirmed.finding)}; details follow at the end, or after Ctrl-C`,
     })
   }
 
-  /** A finding stays in the list until it is reported, so that it counts even if the test ends first. */
-  async #shrinkAll(): Promise<void> {
-    const baseline = this.#baseline
-    // Each finding must show again, and only those before it may be passed over.
-    baseline.known.clear()
-    for (const { problems } of this.#findings) baseline.known.add(problems)
-    for (let next = this.#confirmed[0]; next; next = this.#confirmed[0]) {
-      const {
-        finding: { problems },
-        outline,
-        run,
-      } = next
-      if (run) for await (const smaller of minimize(baseline, run)) next.finding = baseline.findingOf(smaller)
-      this.#add(outline ? await shrinkOutline(baseline, outline, next.finding) : next.finding)
-      this.#confirmed.shift()
-      // What the smallest case does not show has another cause.
-      const rest = problems.filter((problem) => !baseline.known.hasAll([problem]))
-      if (run && !this.#config.keepGoing) baseline.known.add(rest)
-      else if (rest.length > 0) await this.#confirmRest(next, rest)
-    }
-  }
-
-  async #confirmRest({ finding, outline, run }: Confirmed, rest: readonly Problem[]): Promise<void> {
-    const baseline = this.#baseline
-    if (run === undefined) {
-      const problems = baseline.known.withoutHarmless(rest)
-      return void this.#confirmed.unshift({
-        finding: { ...finding, problems, ignore: ignoreRulesOf(problems) },
-        outline,
-      })
-    }
-    const again = await baseline.perturb('confirming', run.injected, { lastStep: run.steps.length - 1 })
-    if (haveCommonProblem(again.problems, rest) && !baseline.known.hasAll(again.problems.slice(0, 1)))
-      this.#confirmed.unshift({ finding: baseline.findingOf(again), outline, run: again })
-  }
-
-  #add(found: Finding, outline?: Outline): void {
-    const finding = outline ? withSteps(found, outline) : found
-    this.#findings.push(finding)
-    this.#baseline.known.add(finding.problems)
-    this.#report({ text: `found ${finding.problems.slice(0, 1).map(problemTitle)}`, finding })
-  }
-
   #doubt(text: string, { trace }: Pick<TrialResult, 'trace'>): void {
-    this.#doubts.add(text)
+    this.#results.doubts.add(text)
     this.#baseline.runner.inconclusiveTrace ??= trace
-  }
-
-  /** A note that the user may want to act on before the test ends. */
-  #advise(text: string): void {
-    if (!this.#notes.has(text)) this.#report({ text: `! ${text}` })
-    this.#notes.add(text)
-  }
-
-  #report(progress: Omit<Extract<ControllerTestProgress, { type: 'result' }>, 'type'>): void {
-    this.#config.onProgress?.({ type: 'result', ...progress })
   }
 }

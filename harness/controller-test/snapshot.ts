@@ -25,7 +25,7 @@ export interface Snapshot {
   readonly deleted: readonly string[]
 }
 
-/** By API group and kind, because a custom kind may have the same name. */
+/** Listed by API group and kind, because a custom kind may have the name of a built-in one. */
 const ignoredKinds = new Set([
   '/Event',
   'events.k8s.io/Event',
@@ -79,7 +79,7 @@ export function isLock({ metadata }: ApiObject): boolean {
 export class Normalizer {
   readonly #ignore: ReadonlySet<string>
   readonly #cache = new WeakMap<ApiObject, Fields>()
-  /** Every run starts with the same few hundred objects. */
+  /** A cache, because every run starts with the same few hundred objects. */
   readonly #byContent = new Map<string, Fields>()
 
   /** See `ControllerTestOptions.ignore`. */
@@ -119,7 +119,7 @@ export class Normalizer {
     return { objects, deleted }
   }
 
-  /** With placeholders for times, UIDs and IP addresses. */
+  /** The fields to compare, with placeholders for times, UIDs and IP addresses. */
   fields(object: ApiObject): Fields {
     const known = this.#cache.get(object)
     if (known) return known
@@ -134,7 +134,7 @@ export class Normalizer {
     return fields
   }
 
-  /** With the actual values, to tell whether an object is still being rewritten. */
+  /** The fields with their actual values, which show whether an object is still being rewritten. */
   rawFields(object: ApiObject): Fields {
     return this.#flatten(object, false)
   }
@@ -188,7 +188,7 @@ function isQuantity(value: unknown): value is string | number {
   )
 }
 
-/** Findings end up in CI logs. */
+/** Secrets are hashed, because findings end up in CI logs. */
 function withHashedSecrets(object: object): object {
   const data = fieldOf(object, 'data')
   if (fieldOf(object, 'kind') !== 'Secret' || !isObject(data)) return object

@@ -24,7 +24,7 @@ const controller = 'controller'
 const lineLengthMax = 1_000
 const readsMax = 3
 
-/** Faults that are entries of their own are left out. */
+/** A fault that has a trace entry of its own produces no event here. */
 export function eventsOf(entries: readonly TraceEntry[]): readonly TraceEvent[] {
   const kinds = [...new Set(entries.flatMap((entry) => entryChanges.get(entry)?.object.kind ?? []))]
   /** The writes whose change has not been seen yet. */

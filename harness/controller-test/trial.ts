@@ -17,7 +17,7 @@ const exitsMax = 4
 const pollMs = 50
 /** client-go waits up to this long before it lists again, if its watches keep failing. */
 const relistDelayMsMax = 60_000
-/** Changes to one object that show a loop: at any time, or once the step has timed out. */
+/** This many changes to one object show a loop: at any time, or once the step has timed out. */
 const churnMax = { immediate: 1000, atTimeout: 20 }
 
 /** The part of the settle time for which the expected state must last. After a fault, a retry may follow. */
@@ -34,16 +34,16 @@ export interface TrialPlan {
   readonly omittedStep?: number
   /** Runs the controller's first start, although a snapshot of its outcome may exist. */
   readonly isCold?: boolean
-  /** For a step without an oracle: how long its present state must last, if the usual rule does not apply. */
+  /** For a step without an oracle: how long its present state must last. Undefined means until it is idle. */
   readonly waitMs?: (step: number, monitor: Monitor) => number | undefined
   /** For a step without an oracle: what to report of its state if the run is cut short. */
   readonly races?: (step: number, snapshot: Snapshot) => readonly Problem[]
-  /** Told of each finished step. The run ends if it returns true. */
+  /** Called after each step. The run ends if it returns true. */
   readonly endsAfter?: (step: number, outcome: StepOutcome, trace: readonly TraceEntry[]) => boolean
 }
 
 export interface StepOutcome extends StepRecord, StepActivity {
-  /** How long its final state had lasted when the step ended. */
+  /** How long the final state had lasted when the step ended. */
   readonly stableMs: number
   readonly watched: ReadonlySet<string>
   readonly unobserved: readonly string[]
@@ -172,7 +172,8 @@ export class Trial {
     this.#stepIndex = index
     this.#monitor.beginStep(step.name)
     if (index === this.#plan.omittedStep) return
-    // What a controller misses in a short downtime depends on the machine, so a replay could miss less.
+    // What a controller misses in a short downtime depends on the machine's speed. A single fault is what
+    // a user replays, so its downtime is long enough to be reproducible.
     controller.downtimeMs = own.length === 1 ? this.#config.settleMs : undefined
     for (const perturbation of own) this.#arm(perturbation)
     if (index === 0) await controller.start()
@@ -226,7 +227,7 @@ export class Trial {
       await this.#parts.sleep(pollMs)
   }
 
-  /** Lets the controller act on its outdated view. It may loop while it does, so the wait is bounded. */
+  /** Lets the controller act on its outdated view. It may loop meanwhile, so the wait is bounded. */
   async #hold(perturbations: readonly Perturbation[]): Promise<void> {
     const { settleMs } = this.#config
     const monitor = this.#monitor
@@ -406,10 +407,11 @@ export class Trial {
     const problems = [...this.#monitor.step.churn]
       .filter(([, { count }]) => count >= countMax)
       .map(
-        ([subject, { count, last }]): Problem => ({
+        ([subject, { count, last, fields }]): Problem => ({
           type: 'never settles',
           subject,
           details: [`changed ${count} times, last ${last}`],
+          ...(fields && { fields }),
         }),
       )
     if (problems.length > 0) this.#problems = problems

@@ -113,6 +113,8 @@ export interface Problem {
   readonly subject: string
   /** In a diff, `-` marks what was expected and `+` what was found. */
   readonly details: readonly string[]
+  /** For an object that never settles, the fields of its last update, unless there were many. */
+  readonly fields?: readonly string[] | undefined
   /** For an invariant, the revision of the change that violated it. */
   readonly revision?: number | undefined
 }
@@ -122,14 +124,14 @@ export type TraceEntry =
   | { readonly type: 'step' | 'fault' | 'change' | 'output'; readonly atMs: number; readonly text: string }
 
 export interface Finding {
-  /** The smallest combination found to cause it; empty if it needs no fault. Pass it as `only` to replay. */
+  /** The smallest combination found to cause the problems; empty if it needs no fault. Pass it as `only` to replay. */
   readonly perturbations: readonly string[]
   /** One sentence per perturbation. */
   readonly causes: readonly string[]
   /** The step in which the problems appeared. */
   readonly step: string
   readonly problems: readonly Problem[]
-  /** The `ignore` rules that would silence it. Empty if none can. */
+  /** The `ignore` rules that would silence the finding. Empty if none can. */
   readonly ignore: readonly string[]
   /** For a generated scenario: the smallest steps found to cause it, to which `perturbations` refer. */
   readonly steps?: StepFiles

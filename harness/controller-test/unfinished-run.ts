@@ -8,7 +8,7 @@ export interface UnfinishedRun {
   readonly injected: readonly Perturbation[]
   /** Why the controller exited by itself in that step. */
   readonly exits: readonly string[]
-  /** The controller might still have repaired them. */
+  /** The controller might still have repaired these problems. */
   readonly problems: readonly Problem[]
   readonly trace: readonly TraceEntry[]
 }

@@ -49,7 +49,7 @@ export function verdictOf(evidence: Evidence, actual: Snapshot): Verdict {
 
 /** Identical runs must not settle with different specs, or with a custom resource in different phases. */
 export function racesOf(evidence: Evidence, actual: Snapshot): readonly Problem[] {
-  // How far such a controller gets depends on when its connections time out.
+  // How far a controller gets that cannot reach its pods depends on when its connections time out.
   if (evidence.lacksStub) return []
   return judge(evidence, actual)
     .filter((difference) => !difference.exemption && isRace(difference, [...evidence.references, actual]))

@@ -2,7 +2,7 @@
 import type { Service } from '../../../lib/api/types.ts'
 import type { Unreachable } from '../sandbox/sandbox-agent.ts'
 
-const patterns: readonly (readonly [RegExp, (found: RegExpExecArray) => string])[] = [
+const patterns: readonly (readonly [RegExp, (found: RegExpExecArray) => string, remedy?: 'stub'])[] = [
   [
     /no matches for kind \\*"(\w+)\\*" in (?:version|group) \\*"([\w./-]+)/,
     ([, kind, version]) => `the kind ${kind} of ${version}; add its CRD with --manifests`,
@@ -20,11 +20,13 @@ const patterns: readonly (readonly [RegExp, (found: RegExpExecArray) => string])
     // Go's errors count too, because without namespaces or nft the sandbox observes nothing.
     /(?:dial tcp |^\[cannot reach )10\.(?:244|96)\.\S+:(\d+)(?:: connect|: i\/o|\]$)/,
     ([, port]) => `a server on port ${port} of a pod or Service; run one and pass --stub ${port}:LOCAL_PORT`,
+    'stub',
   ],
   [
     /^\[cannot reach (Service \S+ on port .*)\]$|lookup \S+\.svc(?:\.\S+)? on (?!127\.0\.0\.1:53)/,
     ([, service = 'a Service by name']) =>
       `to connect to ${service}; run a server and pass --stub PORT:LOCAL_PORT`,
+    'stub',
   ],
   [
     /^\[cannot reach 10\.\S+:(\d+) by name\]$/,
@@ -54,7 +56,7 @@ export function unreachableText({ host, port, isByName }: Unreachable, services:
 
 /** Whether the controller has failed to connect to a pod or Service. */
 export function lacksStub(output: readonly string[]): boolean {
-  return missingThings(output).some((text) => text.includes('--stub'))
+  return patterns.some(([pattern, , remedy]) => remedy === 'stub' && output.some((line) => pattern.test(line)))
 }
 
 export function missingThings(output: readonly string[]): readonly string[] {

@@ -31,7 +31,7 @@ export function mountsOf({
     const path = normalize(`/${mountPath}/.`)
     if (volume?.configMap || volume?.secret || volume?.projected || volume?.downwardAPI)
       return [{ path, isFile: Boolean(subPath), files: (sources) => filesOf(volume, sources, subPath) }]
-    // Other volumes start empty. One at a path such as /tmp would hide the user's own files.
+    // Other volumes start empty. An empty volume at a path such as /tmp would hide the user's own files.
     return existsSync(path) && !path.startsWith('/tmp/') ? [] : [{ path, isFile: false, files: () => ({}) }]
   })
   const defaults: Mount[] = [{ path: accountPath, isFile: false, files: ({ account }) => account }]

@@ -53,7 +53,7 @@ export async function projectOf(workload: Workload, given: readonly NamedObject[
   }
 }
 
-/** As `helm install --create-namespace` would create them. */
+/** The namespaces that the objects need and do not define, as `helm install --create-namespace` adds them. */
 export function missingNamespaces(objects: readonly NamedObject[]): readonly NamedObject[] {
   const names = new Set(objects.flatMap(({ metadata }) => metadata.namespace ?? []))
   for (const { kind, metadata } of objects) if (kind === 'Namespace') names.delete(metadata.name)

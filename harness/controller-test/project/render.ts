@@ -12,7 +12,7 @@ import type { ControllerTestOptions } from '../types.ts'
 
 export interface Rendered {
   readonly objects: readonly NamedObject[]
-  /** Whether kubectl or helm produced any of them. */
+  /** Whether kubectl or helm produced any of the objects. */
   readonly isRendered: boolean
 }
 

@@ -25,7 +25,7 @@ export interface StandInParts {
   readonly credentials: { readonly token: string; readonly certificateAuthority: string }
 }
 
-/** The image's values would not suit the user's machine. */
+/** These variables come from the user's machine, because the container's values would not suit it. */
 const hostVariables = ['PATH', 'HOME', 'KUBECONFIG']
 
 /** Waits for the pod whose identity the program takes. */
@@ -81,7 +81,7 @@ export class StandIn {
     }
   }
 
-  /** Prepares a start of the container. @throws Error that names what it refers to and the cluster lacks */
+  /** Prepares a start of the container. @throws Error that names a missing Secret, ConfigMap or key */
   launch(program: readonly string[]): Launch {
     const { project, mounts, sandbox, pod } = this.#parts
     const { container, name } = project.workload
@@ -127,7 +127,7 @@ export class StandIn {
     }
   }
 
-  /** Without mounts, an argument or variable that names a volume's path gets that of its files. */
+  /** Without mounts, a volume's path in an argument or variable is replaced with the path of its files. */
   #reachable(text: string): string {
     const { mounts, sandbox } = this.#parts
     if (sandbox.hasMounts) return text

@@ -15,9 +15,9 @@ export interface Workload {
   readonly container: Container
 }
 
-/** Their arguments name files in the image. */
+/** The arguments of these programs name files in the image, so they are not passed on. */
 const interpreters = /^((ba|da|a)?sh|python[\d.]*|node|java|dotnet|ruby|tini|dumb-init)$/
-/** They would take the controller's flags for their own. */
+/** These programs would take the controller's flags for their own. */
 const buildTools = /^(make|npm|yarn|pnpm|mvnw?|gradlew?)$/
 
 /** @throws TypeError if `wanted` is not there, or if the choice is ambiguous without it */
@@ -80,7 +80,7 @@ export function placeholderOf({ object, template }: Workload): NamedObject {
       env: env?.filter(({ valueFrom }) => valueFrom === undefined),
     })),
   }
-  // The scenario's rules for pods do not apply to it.
+  // The scenario's rules for pods must not apply to the placeholder.
   const annotations = { ...template.metadata?.annotations, [`${prefix}ready-after`]: '0s' }
   const metadata = { ...template.metadata, annotations }
   const whole = { ...trusted<Deployment>(object).spec, replicas: 1, template: { metadata, spec } }

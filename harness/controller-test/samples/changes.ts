@@ -14,17 +14,17 @@ interface Field {
   readonly path: Change['path']
   readonly schema: JSONSchemaProps
   readonly value: unknown
-  /** Below 1 for a field that is worth more than its name says. */
+  /** A weight below 1 moves the field forward in the order of proposals. */
   readonly weight?: number
 }
 
-/** Changing them would test Kubernetes' own types, or an identity, more than the controller. */
+/** A change of these fields would test Kubernetes' own types, or an identity, more than the controller. */
 const avoidedFields =
   /^(securityContext|\w*[pP]robe|lifecycle|ports|host\w+|tty|stdin\w*|\w*[sS]elector|affinity)$/
 const metadataDepthMax = 5
 
 /**
- * In a seeded order that favours switches, sizes and images, fields which the sample sets, and shallow
+ * The order is seeded, and favours switches, sizes and images, fields that the sample sets, and shallow
  * fields. The best switch comes first, because it makes a controller both create and delete objects.
  */
 export function proposeChanges(sample: object, schema: JSONSchemaProps, random: Random): readonly Change[] {
@@ -59,7 +59,7 @@ export function proposeTextChanges(sample: object, schema: JSONSchemaProps): rea
   )
 }
 
-/** Not every kind has a spec. */
+/** The fields that a user sets: the spec, or the top-level fields of a kind that has none. */
 function inputsOf(sample: object, schema: JSONSchemaProps): readonly Field[] {
   return fieldsOf({ path: [], schema, value: sample }).filter(
     ({ path }) => !/^(apiVersion|kind|metadata|status)$/.test(String(path[0])),
@@ -92,7 +92,7 @@ export function proposeMetadataChanges(sample: object, schema: JSONSchemaProps):
   return visit(spec).toSorted((a, b) => a.path.length - b.path.length)
 }
 
-/** Valid as a label's key and as part of a domain name. */
+/** A name for a field that is valid as a label's key and as part of a domain name. */
 export function markOf(path: Change['path']): string {
   return `${path.join('-').toLowerCase().slice(0, 55)}-changed`
 }

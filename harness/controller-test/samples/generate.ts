@@ -10,7 +10,7 @@ import { isWebhookFailure } from '../webhook-errors.ts'
 import { type Change, proposeChanges, proposeMetadataChanges, proposeTextChanges } from './changes.ts'
 import { changed, type Outline, type SampleChange } from './outline.ts'
 
-/** The controller is tried with each, until enough of them have had an effect. */
+/** The most changes that are tried on the controller to find a few that have an effect. */
 export const candidatesMax = 6
 const metadataChangesMax = 16
 const attemptsMax = 60
@@ -45,7 +45,7 @@ export async function chooseOutline(
   seed: number,
 ): Promise<Outline> {
   const random = seededRandom(BigInt(seed))
-  // The samples take turns.
+  // Proposes one change for each sample in turn.
   const propose = (changesOf: (sample: object, schema: JSONSchemaProps) => readonly Change[]) =>
     samples
       .flatMap((sample) => {
@@ -62,7 +62,7 @@ export async function chooseOutline(
     for (const change of candidates.slice(0, attemptsMax)) {
       if (chosen.length === count) break
       try {
-        // Alone too, because shrinking tries it so.
+        // The change must also be valid alone, because shrinking applies it without the others.
         for (const changes of [[change], [...chosen, change]])
           await applyObject(client, changed(change.sample, changes), { dryRun: true })
         chosen.push(change)
@@ -83,7 +83,7 @@ export async function chooseOutline(
   }
 }
 
-/** Whether a Job has completed, and a custom resource too. */
+/** Whether both a Job and a custom resource have completed. */
 export function endsWithItsJobs({ objects = [] }: Partial<Snapshot> = {}): boolean {
   const ended = objects.filter(({ fields }) =>
     ['Complete', 'Completed', 'Succeeded', 'Finished'].some(

@@ -1,6 +1,7 @@
 /** A generated scenario: its samples and changes, its step files, and its smaller versions. */
 import { formatYaml } from '../../../lib/api/meta/yaml.ts'
 import type { NamedObject } from '../../../cluster/library/manifests.ts'
+import type { Finding } from '../types.ts'
 import { type Change, describeChange, markOf, withChange } from './changes.ts'
 
 export interface SampleChange extends Change {
@@ -13,7 +14,7 @@ export interface Outline {
   readonly badChange: SampleChange | undefined
   /** Made and undone in a scenario of their own, without faults. */
   readonly metadataChanges?: readonly SampleChange[]
-  /** Likewise. The controller did not act on them, which is a bug if it would on a fresh cluster. */
+  /** Tested like `metadataChanges`. To ignore one is a bug if the controller acts on it in a fresh cluster. */
   readonly ignoredChanges?: readonly SampleChange[]
   /** Keeps the pods of Jobs from completing. */
   readonly holdsJobs?: boolean
@@ -68,4 +69,16 @@ export function smallerOutlines(outline: Outline, details: string): readonly Out
   return [[], ...(named.length > 0 ? named : outline.changes).map((change) => [change])]
     .filter(({ length }) => length < outline.changes.length)
     .map((changes) => ({ ...outline, changes }))
+}
+
+/** Adds the step files up to the failing one. */
+export function withSteps(finding: Finding, outline: Outline): Finding {
+  const files = Object.entries(stepFiles(outline))
+  const failing = files.findIndex(([name]) => name === finding.step)
+  const count =
+    Math.max(
+      failing,
+      files.findIndex(([name]) => name.startsWith('1-')),
+    ) + 1
+  return { ...finding, steps: Object.fromEntries(files.slice(0, count)) }
 }

@@ -29,7 +29,7 @@ export async function probeSamples(config: Config, runner: Runner): Promise<Prob
     probe = await probeWith(config, runner, { holdsJobs: true })
   const { outline, result, isBlocked } = probe
   const snapshot = result.steps[1]?.snapshot
-  // Otherwise it would complete in whichever later step a run has reached by then.
+  // A running Job is held, or it would complete in whichever later step a run has reached by then.
   const holdsJobs = outline.holdsJobs || podsOf(snapshot).some(isRunningJob)
   if (isBlocked && podsOf(snapshot).some((pod) => pod['status.ready'] === 'true')) {
     const unready = await probeWith(config, runner, { holdsJobs, holdsPods: true })
@@ -89,7 +89,7 @@ async function probeWith(
       },
     },
   )
-  // What goes wrong with a change is for the scenario to show.
+  // If a change makes the controller fail, the generated scenario will show that again and report it.
   const created =
     result.steps.length > 2 ? { steps: result.steps.slice(0, 2), problems: [], doubt: undefined } : {}
   const isTried = result.steps.length <= 2 || result.problems[0]?.type === 'step failed'

@@ -26,7 +26,7 @@ export interface Unreachable {
   readonly isByName?: boolean
 }
 
-/** Local to the namespace, like all of 10.0.0.0/8, but the address of no pod or Service. */
+/** This address is local to the namespace, like all of 10.0.0.0/8, but no pod or Service has it. */
 const stubAddress = '10.255.255.254'
 const apiserverName = /^kubernetes(\.default(\.svc(\.cluster\.local)?)?)?$/i
 const nameError = 3
@@ -81,7 +81,7 @@ async function reportRefusals(): Promise<never> {
   }
 }
 
-/** An ordinary user's PATH may lack its directory. */
+/** An ordinary user's PATH may lack the directory of nft. */
 async function nft(command: string): Promise<string> {
   return (await promisify(execFile)('sh', ['-c', 'PATH=$PATH:/usr/sbin:/sbin exec nft "$0"', command])).stdout
 }

@@ -49,13 +49,13 @@ export async function namespaceProblem(): Promise<string | undefined> {
 }
 
 export class Sandbox {
-  onUnreachable: (target: Unreachable) => void = () => {}
   readonly #options: SandboxOptions
   readonly #directory: string
   readonly #hostPorts = new Map<number, number>()
   readonly #relays: Relay[] = []
   #agent: ChildProcess | undefined
-  #gatewayPort = 0
+  /** Undefined until the first run. */
+  #run: { readonly gatewayPort: number; readonly onUnreachable: (target: Unreachable) => void } | undefined
 
   private constructor(options: SandboxOptions, directory: string) {
     this.#options = options
@@ -87,6 +87,10 @@ export class Sandbox {
     return this.#hasNetwork ? innerApiPort : this.#gatewayPort
   }
 
+  get #gatewayPort(): number {
+    return this.#run?.gatewayPort ?? 0
+  }
+
   get #hasNetwork(): boolean {
     return this.#options.namespaces === 'mounts and network'
   }
@@ -97,9 +101,9 @@ export class Sandbox {
   }
 
   /** Connects the sandbox to the cluster of the next run. */
-  attach(kubeconfig: string): void {
+  attach(kubeconfig: string, onUnreachable: (target: Unreachable) => void): void {
     const address = /(?<=https:\/\/127\.0\.0\.1:)\d+/
-    this.#gatewayPort = Number(address.exec(kubeconfig)?.[0])
+    this.#run = { gatewayPort: Number(address.exec(kubeconfig)?.[0]), onUnreachable }
     const text = kubeconfig.replace(address, String(this.apiPort))
     writeFileSync(join(this.#directory, 'kubeconfig'), text, { mode: 0o600 })
   }
@@ -201,7 +205,7 @@ export class Sandbox {
     await new Promise<void>((resolve, reject) => {
       agent.onLine = (line) => {
         if (line === 'ready') resolve()
-        else if (line.startsWith('{')) this.onUnreachable(JSON.parse(line))
+        else if (line.startsWith('{')) this.#run?.onUnreachable(JSON.parse(line))
         else output.push(line)
       }
       void agent.exited.then(() =>
