@@ -38,12 +38,12 @@ import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { addHostAliasFlag, parseUpstreams } from '../../addons/dns/startup/flags.ts'
 import { addVersionFlags, type Switches } from '../../lib/component/feature-flags.ts'
 import { describeStore, parseServers } from '../../apiserver/startup/store-access.ts'
+import { parseDurationFlag } from '../../lib/component/component-flags.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
 import { readyEvent, renderBanner } from '../output/banner.ts'
 import { outputForm, type OutputForm, renderNews, renderNote, renderStep } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { grantAccess } from './up-access.ts'
-import { addBackupFlags } from './up-backup-flags.ts'
 import { detach } from './up-detach.ts'
 import { ephemeralOption, runEphemeral } from './up-ephemeral.ts'
 
@@ -394,4 +394,22 @@ function announce(shell: Shell, running: RunningCluster, form: OutputForm, clien
     renderBanner(form, { ...readyEvent(running), kubeconfig: clusterPaths(clientDir).kubeconfig }),
   )
   return missing.length === 0 && !timedOut ? exitCodes.ok : timedOut ? exitCodes.timedOut : exitCodes.failed
+}
+
+function addBackupFlags(command: Command): Command {
+  return command
+    .option(
+      '--backup-every <duration>',
+      'take a backup at this interval, such as 6h; 0 turns it off',
+      parseInterval,
+    )
+    .option('--backup-keep <n>', 'number of scheduled backups to keep (default: 7)', integer(1, 10_000))
+    .option('--backup-dir <path>', "where to store them (default: backups/ in the cluster's directory)")
+    .option('--backup-hook <command>', 'shell command to run after each one; "$1" is the file')
+}
+
+function parseInterval(text: string): number {
+  const ms = parseDurationFlag(text)
+  if (ms > 0 && ms < 1000) throw new InvalidArgumentError('expected 0, or at least 1s.')
+  return ms
 }

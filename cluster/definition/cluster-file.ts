@@ -21,7 +21,7 @@ export interface ProcessSpec {
   /** `m1`, `a1`, `c1`, `s1`, `n1`, `p1`, `f1`, or `fake` for the process that runs all fake nodes. */
   readonly name: string
   readonly kind: ProcessKind
-  /** Loopback or node address that it listens on. */
+  /** The loopback or node address on which the process listens. */
   readonly host: string
   /** By purpose: `client`, `peer`, `secure`, `health`. */
   readonly ports: Readonly<Record<string, number>>
@@ -120,11 +120,11 @@ export interface MachineRecord {
   readonly number: number
   readonly role: MachineRole
   readonly address: string
-  /** SHA-256 of the secret with which it authenticates to the others. */
+  /** SHA-256 of the secret with which the machine authenticates to the others. */
   readonly secretDigest: string
   /** After a rotation, the digests that are accepted instead. `secretDigest` still identifies the machine. */
   readonly acceptedDigests?: readonly string[] | undefined
-  /** The registry version that added it. */
+  /** The version of the registry that added the machine. */
   readonly sinceVersion: number
   /** Default: `n` and its number. */
   readonly nodeName?: string | undefined
@@ -193,7 +193,7 @@ export interface ClusterSettings {
   /** Additional DNS names, each with an address or another name. */
   readonly hostAliases?: Pairs | undefined
   readonly extraArgs?: ExtraArgs | undefined
-  /** Only those that the user chose. */
+  /** Only the address ranges that the user chose. */
   readonly ranges?: AddressRanges | undefined
   /** By id, such as `n1`. */
   readonly nodeIdentities?: Readonly<Record<string, NodeIdentity>> | undefined
@@ -306,7 +306,7 @@ export function settingsOf(from: ClusterSettings): ClusterSettings {
   }
 }
 
-/** Workers do not know it. */
+/** A worker does not know the store's token. */
 export function storeTokenOf({ token }: ClusterFile): string {
   return defined(token, "the store's token")
 }
@@ -398,7 +398,10 @@ export function clusterFileText(cluster: ClusterFile): string {
   return `${JSON.stringify(cluster, undefined, 2)}\n`
 }
 
-/** As a shell word. Backups are named after their time. */
+/**
+ * The path of the newest backup as a shell word, or `FILE` if there is none. Backups are named after their
+ * time.
+ */
 export function newestBackup(files: Files, dir: string): string {
   const { backups } = clusterPaths(dir)
   const timeOf = (name: string) => /(\d{8}T\d{6}Z)\.tar$/.exec(name)?.[1] ?? ''

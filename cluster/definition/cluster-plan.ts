@@ -46,7 +46,7 @@ export interface PlanOptions
   readonly networkIndex: number | undefined
   /** Pods, nodes and Services have IPv6 addresses too. */
   readonly isDualStack?: boolean | undefined
-  /** Its members and nodes keep their numbers, and its processes keep their ports. */
+  /** The members and nodes of this earlier definition keep their numbers, and its processes their ports. */
   readonly previous?: ClusterFile | undefined
   /** These override `shape`. */
   readonly memberNumbers?: readonly number[]

@@ -43,7 +43,8 @@ export function writeConfiguration(
       kubeconfigText({ name, server, credentials }, 'json'),
     )
   }
-  // `skedia up` takes their absence for a disk that is not mounted.
+  // The nodes' directories must exist, because `skedia up` takes their absence for a disk that is not
+  // mounted.
   for (const { node } of cluster.network?.nodes ?? [])
     files.makeDirectory(`${paths.nodes}/${node}`, { mode: 0o711 })
   for (const { node } of processesOfKind(cluster, 'kubelet'))

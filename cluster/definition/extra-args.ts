@@ -14,7 +14,7 @@ export function listeningFlagOf(args: readonly ExtraArg[] | undefined): string |
   )[0]
 }
 
-/** Those that a worker needs. The others can name keys that it must not get. */
+/** The flags that a worker needs. Those of the control plane can name keys that a worker must not get. */
 export function nodeArgsOf({ kubelet = [], proxy = [] }: ExtraArgs): ExtraArgs {
   return { kubelet, proxy }
 }

@@ -17,7 +17,7 @@ import type { RotationGoal, RotationProgress } from './rotation-goal.ts'
 
 /** A machine's number is part of its node's address, 10.64.0.(10 + number). */
 const machineNumberMax = 240
-/** More changes than the machines of an abandoned store could have seen since. */
+/** A rebuild raises the version by more changes than the machines of the abandoned store could still make. */
 const versionJump = 1_000_000
 const attemptsMax = 10
 const defaultTimeoutMs = 10_000

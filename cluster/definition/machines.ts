@@ -37,7 +37,7 @@ export function machineWith(machines: readonly Machine[], process: string): Mach
   return machines.find(({ processes }) => processes.includes(process))
 }
 
-/** A supervisor cannot take a joined machine down as a whole, because it runs on it. */
+/** The layout has only local machines. A supervisor cannot take down the joined machine that it runs on. */
 export function layoutOf(cluster: ClusterFile): Layout {
   return {
     processes: [...cluster.processes.map(({ name }) => name), 'supervisor'],
@@ -45,7 +45,7 @@ export function layoutOf(cluster: ClusterFile): Layout {
   }
 }
 
-/** Also has the processes of joined machines, to whose supervisors a fault is forwarded. */
+/** Like `layoutOf`, but with the processes of other machines, to whose supervisors a fault is forwarded. */
 export function wholeLayoutOf(cluster: ClusterFile): Layout {
   const { processes, machines } = layoutOf(cluster)
   return {

@@ -55,7 +55,7 @@ export function isUnfinished(progress: RotationProgress | undefined): boolean {
   return progress !== undefined && !hasFinished(progress, { id: progress.id, stage: 'drop' })
 }
 
-/** Without anything else that the argument holds, such as keys. */
+/** Copies only the fields of the progress, so that keys in the argument are not sent to other machines. */
 export function progressOf({ id, stage, isDone, secretDigest }: RotationProgress): RotationProgress {
   return { id, stage, isDone, secretDigest }
 }

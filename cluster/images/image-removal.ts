@@ -40,7 +40,7 @@ export async function removeImages(site: Site, references: readonly string[]): P
     else if (await store.remove(image.id)) removed.push(...(name ? (current?.names ?? []) : labelsOf(image)))
     else throw refusal(name ?? image.id, 'it is mounted in a pod', 'kubectl get pods --all-namespaces')
   }
-  // The next start builds them again.
+  // Without the marker, the next start builds the sample images again.
   if (removed.some(isSample)) site.platform.files.remove(sampleMarkerOf(site.found.dir))
   return removed
 }

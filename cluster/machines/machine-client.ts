@@ -48,7 +48,7 @@ export function openMachineClient(
   }: {
     readonly tls: Partial<TlsIdentity>
     readonly port: number
-    /** A function is asked for each call. */
+    /** A function is called for each request, so that it can return a rotated secret. */
     readonly credential: string | (() => string)
     readonly connectTimeoutMs?: number
   },

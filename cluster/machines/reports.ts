@@ -20,7 +20,7 @@ import { controlPlaneOf } from '../definition/machine-list.ts'
 
 export interface MachineReport {
   readonly version: string
-  /** When its supervisor started, by its wall clock. Since release 0.4.0. */
+  /** When the machine's supervisor started, by that machine's wall clock. Since release 0.4.0. */
   readonly startedMs?: number | undefined
   /** Whether the machine is replacing its store. Since release 0.4.0. */
   readonly isRebuilding?: boolean | undefined
@@ -28,7 +28,7 @@ export interface MachineReport {
   readonly rotation?: RotationProgress | undefined
   /** Since release 0.7.0. */
   readonly impairments?: readonly ActiveImpairment[]
-  /** The numbers of the control-plane machines that it cannot reach. Since release 0.7.0. */
+  /** The numbers of the control-plane machines that the sender cannot reach. Since release 0.7.0. */
   readonly unheard?: readonly number[]
   readonly registryVersion: number
   readonly wallMs: number
@@ -46,7 +46,10 @@ interface Received {
   readonly staleAfterMs: number
 }
 
-/** Between these, a report is stale after three times the longest recent pause, so that slow is not lost. */
+/**
+ * A report is stale after three times the longest recent pause, within these bounds. A slow machine then does
+ * not count as lost.
+ */
 const staleAfterMinMs = 5_000
 const staleAfterMaxMs = 30_000
 
@@ -208,7 +211,7 @@ function unreachableProblem(cluster: ClusterFile, { address, number, role }: Mac
   const isJoining = cluster.registry?.joining?.includes(number)
   const remove = { command: `skedia machine remove ${address}`, why: 'if it is permanently lost' }
   const known = controlPlaneOf(cluster).map((one) => one.address)
-  // A worker calls the control plane, which cannot tell it of new addresses in any other way.
+  // Only the worker dials, so the control plane cannot tell it of new addresses.
   const condition = `if no control-plane machine is left at ${known.join(' or ')}`
   const rejoin = [
     { command: 'skedia down', why: condition },

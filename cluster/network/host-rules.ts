@@ -49,8 +49,8 @@ export async function restoreHostRules(
 }
 
 /**
- * Adds whatever is missing outside that table. `runDir` records whether this cluster enabled IP forwarding.
- * @throws CliError E_NETWORK_SETUP
+ * Adds what is missing outside the cluster's own table. A file in `runDir` records whether this cluster
+ * enabled IP forwarding. @throws CliError E_NETWORK_SETUP
  */
 export async function ensureHostRules(
   platform: NetworkPlatform,

@@ -19,7 +19,7 @@ import {
   wantedState,
 } from '../../lib/faults/active/wanted-state.ts'
 import { hasHarm } from '../../lib/faults/fault.ts'
-import { FaultRefused } from '../../lib/faults/refusal.ts'
+import { PodRefused } from '../../lib/faults/refusal.ts'
 import { unreachable } from '../../lib/platform/assert.ts'
 import {
   readStoredPods,
@@ -198,8 +198,8 @@ export class KernelFaults {
   }
 
   #admitPod(kind: ParsedFault['kind'], target: FaultTarget): void {
-    const refusal = (found: string, code: FaultRefused['code'] = 'E_NOT_RUNNING') =>
-      new FaultRefused(code, `cannot ${kind} ${target.name}`, found)
+    const refusal = (found: string, code: PodRefused['code'] = 'E_NOT_RUNNING') =>
+      new PodRefused(code, `cannot ${kind} ${target.name}`, found)
     const pod = this.#podsUnder([target]).at(-1)
     if (pod === undefined) throw refusal('no node on this host runs such a pod')
     if (kind === 'pause' && pod.containers.length === 0) throw refusal('none of its containers is running')

@@ -49,7 +49,7 @@ export function hostTableOf(network: ClusterNetwork): string {
   return `skedia_${network.bridge.slice(2, 8)}`
 }
 
-/** With the table that `f1` writes. */
+/** The cluster's table, and the one that `f1` writes. */
 export function hostTablesOf(network: ClusterNetwork): readonly string[] {
   return [hostTableOf(network), balancerTableOf(network.balancerCidr)]
 }

@@ -66,8 +66,8 @@ export async function givePodsGrace(platform: CleanupPlatform, target: CleanupTa
 }
 
 /**
- * Kills the pods that a stopping supervisor waits for. It still has processes in a rootless cluster's virtual
- * host.
+ * Kills the pods that a stopping supervisor waits for. A rootless cluster's virtual host stays, because that
+ * supervisor still has processes in it.
  */
 export async function endGracePeriods(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (!target.cluster.runtime.rootless) return endPods(platform, target)
@@ -106,7 +106,7 @@ export async function endPods(platform: CleanupPlatform, target: CleanupTarget):
 
 /** Something that a cleanup could not remove. */
 export interface Leftover {
-  /** What it is, and why it remains. */
+  /** Says what is left, and why. */
   readonly text: string
   readonly fixes: readonly Fix[]
 }

@@ -6,13 +6,13 @@
 import { type NetworkPlatform, runTool, setupError } from '../host/network-tools.ts'
 
 export interface KeptTable {
-  /** The path of its network namespace. One that does not exist is left out. */
+  /** The path of the table's network namespace. A table whose namespace does not exist is skipped. */
   readonly namespace: string
   /** In the family `ip`. */
   readonly name: string
-  /** The nft script that replaces it. */
+  /** The nft script that replaces the table. */
   readonly rules: string
-  /** Those under /proc/sys/net that must be 1. They are set after the table, which may guard them. */
+  /** The settings under /proc/sys/net that must be 1. They are set after the table, which may guard them. */
   readonly sysctls: readonly string[]
 }
 

@@ -36,7 +36,7 @@ interface ManagedOptions {
 }
 
 interface Running {
-  /** Undefined in the background. */
+  /** Undefined for background work, which any command may interrupt. */
   readonly command: string | undefined
   readonly controller: AbortController
   readonly ended: Promise<unknown>

@@ -112,7 +112,7 @@ async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt):
       const operation = rebuildOperation(managed, intent, { managed })
       await (isCommitted ? runOperation(attempt, entry, operation) : undoOperation(attempt, entry, operation))
     } else if (intent.kind === 'upgrade') {
-      // The new supervisor has died, and the processes that it took over with it.
+      // The new supervisor has died, and so have the processes that it had taken over.
       sometimes('operations: a supervisor takes its processes back')
       if (entry.completed.length > 0) await managed.supervisor.faults.end(({ kind }) => kind === 'kill')
       await undoOperation(attempt, entry, {})

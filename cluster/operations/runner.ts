@@ -129,7 +129,7 @@ class Run {
     }
   }
 
-  /** Returns whether the step was new. One that keeps returning is no progress. */
+  /** Returns whether the step was new. A step that the plan returns again and again is no progress. */
   async #perform(step: Step, perform: () => Promise<void>): Promise<boolean> {
     this.#attempt.signal.throwIfAborted()
     if (!step.isPreparation && !this.entry.isCommitted) this.#record({ isCommitted: true })
@@ -191,7 +191,9 @@ function failureOf(
       isOffline && state !== undefined
         ? cause.fixes
         : [
-            ...cause.fixes.filter(({ command, why }) => command !== next.command || why?.startsWith('on ')),
+            ...cause.fixes.filter(
+              ({ command, why }) => command !== next.command || (why && why !== next.why),
+            ),
             next,
           ],
     cause: error,

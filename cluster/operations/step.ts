@@ -6,9 +6,9 @@ export interface Step {
   readonly kind: string
   /** Unique in its operation, and starts with a verb: `promote m4`. */
   readonly name: string
-  /** It changes nothing that `undo` cannot put back. */
+  /** The step changes nothing that `undo` cannot put back. */
   readonly isPreparation?: boolean
-  /** For how long it is retried, unless the user has set a timeout. */
+  /** How long the step is retried, unless the user has set a timeout. */
   readonly timeoutMs?: number
 }
 
@@ -26,7 +26,9 @@ export function waitFor(what: string, details: Omit<Wait, 'kind' | 'name'> = {})
   return { kind: 'wait', name: `wait for ${what}`, ...details }
 }
 
-/** For a step whose effect cannot be observed. */
+/**
+ * Returns the step unless the journal records it as done. Use it for a step whose effect cannot be observed.
+ */
 export function once<S extends Step>({ completed }: Progress, step: S): S | undefined {
   return completed.includes(step.name) ? undefined : step
 }

@@ -99,7 +99,7 @@ export class StoreLock {
   /** Returns the other holder, if there is one. */
   async #write(timeoutMs: number, signal?: AbortSignal): Promise<Holder | undefined> {
     const [key, startMs, seen] = [this.#key, this.#clock.monotonicMs(), this.#seen]
-    // Its holder cannot renew the lock while the store is unavailable, so that time does not count.
+    // The holder cannot renew the lock while the store is unavailable, so that time does not count.
     this.#seen = undefined
     const [stored] = (await this.#store.range({ key }, { timeoutMs, signal })).kvs
     const holder: Holder | undefined = stored && JSON.parse(Buffer.from(stored.value).toString())

@@ -10,7 +10,7 @@ import type { AdminRequest } from './admin-requests.ts'
 interface Addon {
   /** The collection's URL path. */
   readonly path: string
-  /** It is created only while the cluster starts, and the cluster is Ready without it. */
+  /** An optional object is created only while the cluster starts, and the cluster is Ready without it. */
   readonly isOptional?: boolean
   readonly object: Readonly<Record<string, unknown>> & {
     readonly metadata: { readonly name: string; readonly labels?: Readonly<Record<string, string>> }
@@ -38,7 +38,7 @@ export async function ensureAddons(
     // message tells a taken address from another invalid one.
     if (status === 201 || status === 409 || text.includes('already allocated')) continue
     const { message = `${status}`, reason }: Status = text.startsWith('{') ? JSON.parse(text) : {}
-    // A webhook can deny with any code, so the list is of the failures that pass.
+    // A webhook can deny with any code, so only the transient failures can be listed.
     const isTransient = [401, 404, 429].includes(status) || status > 500 || reason === 'InternalError'
     const isFinal = !isTransient || admissionFailureHeader in headers
     if (!isOptional || !isFinal) throw new AddonRefused(`${name} was refused: ${message}`, isFinal)
@@ -58,7 +58,7 @@ const registryHosting: Addon = {
 }
 
 export class AddonRefused extends Error {
-  /** The cluster's own policies refuse it, so waiting does not help. */
+  /** The cluster's own policies refuse the object, so waiting does not help. */
   readonly isFinal: boolean
   constructor(message: string, isFinal: boolean) {
     super(message)

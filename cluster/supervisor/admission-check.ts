@@ -28,7 +28,7 @@ const probePod = {
   metadata: { generateName: 'skedia-status-' },
   spec: { containers: [{ name: 'main', image: 'skedia.local/web:1' }] },
 }
-/** With these, the request would fail or be slow for another reason. */
+/** With one of these problems, the dry run would fail or be slow for a reason other than admission. */
 const otherCauses =
   /^(no-quorum|no-apiserver|cpu-shortage|apiserver-overloaded|certificate-invalid|operation-)/
 const configurations = ['mutatingwebhookconfiguration', 'validatingwebhookconfiguration'] as const

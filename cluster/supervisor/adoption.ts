@@ -1,4 +1,4 @@
-/** The side of a component whose detached supervisor has died; see `watchdog.ts`. */
+/** Lets a component wait for adoption after its detached supervisor has died; see `watchdog.ts`. */
 import { silencesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { adoptProcess } from '../../lib/platform/node/process-table.ts'
 import type { Platform } from '../../lib/platform/platform.ts'

@@ -35,11 +35,11 @@ export interface MemberRow {
   readonly lag: number | null
   readonly fsyncP99Ms: number | null
   readonly upMs: number | null
-  /** It is ready, and is the leader or follows the leader. */
+  /** The member is ready, and is the leader or follows the leader. */
   readonly healthy: boolean
-  /** Partitioned by `skedia cut`. */
+  /** Isolated by `skedia cut`. */
   readonly cut: boolean
-  /** Its directory is known to be missing, damaged or that of a removed member. */
+  /** The member's directory is known to be missing, damaged or that of a removed member. */
   readonly dataLost: boolean
   readonly restarts: number
   readonly lastChange: string | null
@@ -53,7 +53,7 @@ export interface ProcessRow {
   /** Null for components without leader election. */
   readonly leading: boolean | null
   readonly state: string
-  /** Partitioned by `skedia cut`. */
+  /** Isolated by `skedia cut`. */
   readonly cut: boolean
   readonly restarts: number
   readonly upMs: number | null
@@ -228,7 +228,7 @@ function etcdRow({ endpoint, status }: EtcdEndpointView, leader: MemberStatus | 
   }
 }
 
-/** Of the members that claim leadership and are not partitioned, the one with the highest term. */
+/** Of the members that claim leadership and are not isolated, the one with the highest term. */
 function leaderAmong(members: readonly Observation[]): Observation | undefined {
   let best: Observation | undefined
   for (const one of members) {

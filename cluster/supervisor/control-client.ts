@@ -33,9 +33,9 @@ export interface ControlClient extends ScheduledFaults {
   act(action: Action, target: string): Promise<Acted>
   /** Hits all targets at one instant. @throws CliError E_OPERATION up to release 0.7.0 */
   actOnAll(action: Action, targets: readonly string[]): Promise<readonly Acted[]>
-  /** It lasts until its name, or any name in its groups, is healed. */
+  /** The partition lasts until its name, or any name in its groups, is healed. */
   partition(groups: GroupNames): Promise<Acted>
-  /** It survives member restarts, until it is removed or one of its members is healed. */
+  /** The impairment survives restarts, until it is removed or one of its members is healed. */
   impair(impairment: Impairment | Partition): Promise<ActiveImpairment>
   /** Removes these impairments (default: all). @returns how many frames, syncs and timers they affected */
   clear(ids?: readonly number[]): Promise<number>
@@ -138,7 +138,10 @@ export function notRunning(found: FoundCluster): CliError {
   })
 }
 
-/** A stopped process is known not to respond, however slow the machine is. A watchdog acts sooner. */
+/**
+ * Fails a call early if a signal has stopped the supervisor, which then cannot respond on any machine. The
+ * watchdog of a detached cluster acts even sooner.
+ */
 function unlessFrozen<T>(
   { clock, processes }: ControlPlatform,
   pid: number,

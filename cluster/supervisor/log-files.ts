@@ -18,7 +18,7 @@ export function rotateLogs({ files, disk }: Pick<Platform, 'files' | 'disk'>, di
     if (!path.endsWith('.log') || sizeBytes <= logBytesMax) continue
     const position = Math.max(0, sizeBytes - 2 * logBytesMax)
     const bytes = files.readBytes(path, { position, length: sizeBytes - position })
-    // Before the copy is written, so that rotation works on a full disk.
+    // Truncate before the copy is written, so that rotation works on a full disk.
     const file = disk.open(path)
     try {
       file.truncate(0)

@@ -15,7 +15,7 @@ export interface MachineRow extends Omit<JoinedMachineRow, 'state'> {
   readonly name: string
   /** A local machine is `down`, `paused` or `cut off` if that holds for all of its processes. */
   readonly state: JoinedMachineRow['state'] | 'down' | 'paused' | 'cut off'
-  /** A supervisor of release 0.6.0 or earlier does not list them. */
+  /** Absent if the supervisor is of release 0.6.0 or earlier. */
   readonly processes?: readonly string[]
 }
 
@@ -40,7 +40,7 @@ export function machineStatus(evidence: Evidence, toleratesLosing: number): Mach
   const machines = machinesOf(cluster)
   if (machines.length === 0) return {}
   const controlPlane = machines.filter(({ role }) => role === 'control-plane')
-  // The other faults show in the state of their processes.
+  // Only cut links are needed here. All other faults show in the state of their processes.
   const cuts = [
     ...impairments.flatMap((one) => (one.kind === 'cut' ? one.links : [])),
     ...partitionedLinks(layoutOf(cluster), faults),

@@ -7,24 +7,24 @@ import type { MemberDetail } from '../../store/startup/member-detail.ts'
 
 export interface Observation {
   readonly view: ProcessView
-  /** Undefined if it did not respond. */
+  /** Undefined if the process did not respond. */
   readonly health: HealthStatus | undefined
   readonly isCut: boolean
-  /** Its whole machine or node has an injected fault, which is reported in its place. */
+  /** The process's whole machine or node has an injected fault, which `status` reports instead. */
   readonly hasHostFault?: boolean
-  /** It runs on another machine, which sends no heartbeats. */
+  /** The process runs on another machine, which has stopped sending heartbeats. */
   readonly isUnreachable?: boolean
-  /** Of a member: whether its directory has data. Undefined if it need not have any yet. */
+  /** Only for a member: whether its directory has data. Undefined if it need not have any yet. */
   readonly hasData?: boolean | undefined
-  /** Of a member: it has not been seen to vote yet. */
+  /** Only for a member: it has not been seen to vote yet. */
   readonly isJoining?: boolean | undefined
-  /** Its machine is short of CPU, so silence does not show a failure. */
+  /** The machine is short of CPU, so silence does not show a failure. */
   readonly isStarved?: boolean | undefined
-  /** Of a member on another machine: what is wrong with its links, disk and clock there. */
+  /** Only for a member on another machine: the impairments of its links, disk and clock there. */
   readonly impairments?: readonly Impairment[]
-  /** The last error in its log, while it is not working. */
+  /** The last error in the process's log, while the process is not working. */
   readonly lastError?: string | undefined
-  /** Machines that run a release before 0.7.0 send none, so their errors prove no loss of data. */
+  /** A machine that runs a release before 0.7.0 sends no code, so its errors prove no loss of data. */
   readonly lastErrorCode?: string | undefined
 }
 
@@ -46,7 +46,7 @@ function isMemberStatus(value: unknown): value is MemberStatus {
   )
 }
 
-/** Whether it can do its job. One that was just cut off may not know better yet. */
+/** Whether the process can do its job. One that was just isolated may still report itself as ready. */
 export function isWorking({ health, isCut }: Observation): boolean {
   return health?.ready === true && !isCut
 }

@@ -12,7 +12,7 @@ export interface QuorumDiagnosis {
   readonly verdict: 'missing' | 'electing' | 'lost' | 'empty'
   readonly voters: readonly string[]
   readonly majority: number
-  /** The number of voters that respond and are not partitioned. */
+  /** The number of voters that respond and are not isolated. */
   readonly responding: number
   readonly missing: readonly Observation[]
 }
@@ -41,7 +41,7 @@ export function diagnoseQuorum(members: readonly Observation[]): QuorumDiagnosis
   return { verdict, voters, majority, responding, missing }
 }
 
-/** According to the member that has applied the most. */
+/** The voters, according to the member that has applied the most entries. */
 export function votersAmong(members: readonly Observation[]): readonly string[] {
   const statuses = members.flatMap((one) => memberStatusOf(one) ?? [])
   const [newest] = statuses.toSorted((one, other) => other.appliedIndex - one.appliedIndex)
@@ -60,7 +60,7 @@ export function lossOf(one: Observation): 'wiped' | 'removed' | 'corrupt' | unde
   return ['E_WAL_CORRUPT', 'corrupt', 'damaged'].includes(code) ? 'corrupt' : undefined
 }
 
-/** Whether the other members do not accept it as one of them. */
+/** Whether the other members refuse this one as a peer. */
 export function isRefused(one: Observation): boolean {
   return ['E_RAFT_OTHER_STORE', 'E_JOIN', 'E_JOIN_ID_USED'].includes(errorCodeOf(one))
 }
@@ -69,18 +69,21 @@ function errorCodeOf(one: Observation): string {
   return isHeldDown(one) ? '' : (one.lastErrorCode ?? '')
 }
 
-/** Whether it has halted because its history differs from a leader's. It responds, but never votes again. */
+/**
+ * Whether a member has halted because its history differs from a leader's. It responds, but never votes
+ * again.
+ */
 export function isForked(one: Observation): boolean {
   return memberStatusOf(one)?.forkIndex !== undefined
 }
 
-/** Whether its data is known to differ from that of other members, through a fork or otherwise. */
+/** Whether a member's data is known to differ from that of others, through a fork or otherwise. */
 export function isDiverged(one: Observation): boolean {
   const status = memberStatusOf(one)
   return status?.alarms?.includes(`corrupt ${status.id}`) ?? false
 }
 
-/** Whether the user stopped, paused or partitioned it. Errors in its log are then out of date. */
+/** Whether the user stopped, paused or isolated the process. Errors in its log are then out of date. */
 export function isHeldDown({ view, isCut }: Observation): boolean {
   return isCut || view.isPaused || view.phase === 'down' || view.phase === 'stopped'
 }

@@ -27,7 +27,7 @@ const pollMs = 120
 /** A startup stage. `reached` returns its summary once it is complete. */
 export interface Stage {
   readonly name: string
-  /** Only these are polled, to leave CPU time for startup. */
+  /** Only these kinds of process are polled, to leave CPU time for startup. */
   readonly kinds: readonly ProcessKind[]
   readonly reached: (observations: readonly Observation[]) => Promise<string | undefined>
 }
@@ -277,7 +277,7 @@ function isGivenUp(one: Observation): boolean {
   return isDiverged(one) || (!one.health?.ready && one.view.failuresInRow >= failuresMax)
 }
 
-/** There is then no node to wait for, which is not a success. */
+/** Without a kubelet there is no node to wait for, which must not count as a success. */
 function hasLostEveryKubelet(all: readonly Observation[]): boolean {
   const kubelets = all.filter(({ view }) => view.kind === 'kubelet')
   return kubelets.length > 0 && kubelets.every(isGivenUp)

@@ -21,9 +21,9 @@ export interface RemoteState {
   readonly problems: readonly Problem[]
   /** The addresses of the machines that are replacing their store. */
   readonly rebuilding: readonly string[]
-  /** The addresses of unreachable machines that were doing so when they last reported. */
+  /** The addresses of unreachable machines that were replacing their store when they last reported. */
   readonly lastSeenRebuilding: readonly string[]
-  /** Of the reachable machines, by their numbers. */
+  /** The progress of each reachable machine, by its number. */
   readonly rotations: Readonly<Record<number, RotationProgress | undefined>>
   /** For workers, which have no access to an external etcd. */
   readonly etcd: readonly EtcdEndpointView[] | undefined

@@ -3,7 +3,7 @@ import { CliError } from '../../lib/component/cli-error.ts'
 import { isRole, type Replica, resolveTargets } from '../../lib/faults/targets.ts'
 import { UnsupportedFault } from '../../lib/faults/target.ts'
 import { parseTarget } from '../../lib/faults/active/fault-target.ts'
-import { FaultRefused } from '../../lib/faults/refusal.ts'
+import { FaultRefused, PodRefused } from '../../lib/faults/refusal.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { nodeIdOf } from '../definition/node-identity.ts'
 import type { ClusterStatus } from './cluster-status.ts'
@@ -52,6 +52,6 @@ export function rethrowRefusal(error: unknown): never {
   if (error instanceof UnsupportedFault) throw new CliError({ code: 'E_USAGE', message: error.message })
   if (!(error instanceof FaultRefused)) throw error
   const { code, attempted: message, found, remedy } = error
-  const command = remedy ?? (message.includes('pod/') ? 'kubectl get pods -A -o wide' : 'skedia status')
+  const command = remedy ?? (error instanceof PodRefused ? 'kubectl get pods -A -o wide' : 'skedia status')
   throw new CliError({ code, message, found, fixes: [{ command, ...(remedy && { why: 'then try again' }) }] })
 }

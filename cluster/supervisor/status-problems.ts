@@ -6,7 +6,6 @@ import type { ActiveFault } from '../../lib/faults/active/active-fault.ts'
 import { describeActive, nameOf, remedyFor } from '../../lib/faults/active/commands.ts'
 import type { Link } from '../../lib/faults/links.ts'
 import type { Problem } from '../../lib/component/problem.ts'
-import { forkProblem } from './fork-problem.ts'
 import { isStalled, isWorking, memberStatusOf, type Observation } from './observation.ts'
 import { blockedLinkProblem } from './peer-links.ts'
 import { diagnoseQuorum, isDiverged, isForked, isHeldDown, isRefused, lossOf } from './quorum-diagnosis.ts'
@@ -101,7 +100,7 @@ function quorumProblems(evidence: Evidence): readonly Problem[] {
   if (isEtcd) return problem('so writes are blocked', { command: 'etcdctl endpoint status --cluster' })
   const stores = observations.filter(({ view }) => view.kind === 'store')
   const { verdict, missing, responding, majority } = diagnoseQuorum(stores)
-  // The shortage is reported instead.
+  // A member that is only slow gets no advice, because the shortage of CPU is reported instead.
   const slow = missing.filter(isSlow).length
   if (stores.some(({ isStarved }) => isStarved) && responding + slow >= majority) return []
   if (evidence.isRebuiltElsewhere && (verdict === 'lost' || verdict === 'empty'))
@@ -115,7 +114,7 @@ function quorumProblems(evidence: Evidence): readonly Problem[] {
           'and injected faults may keep them from electing a leader',
           ...evidence.impairments.flatMap((one) => impairmentProblem(one).fixes),
         )
-      // Each of these is a problem of its own, with its remedy.
+      // Each partitioned or blocked link is a problem of its own, with its own remedy.
       if (evidence.partitioned.length + evidence.blocked.length > 0)
         return problem('but some of them cannot reach each other')
       return problem('and they are electing a leader', { command: 'skedia status', why: 'in a few seconds' })
@@ -141,7 +140,7 @@ function quorumProblems(evidence: Evidence): readonly Problem[] {
   }
 }
 
-/** It runs, and probably just responds late. */
+/** Whether the process runs, and probably just responds late. */
 function isSlow(one: Observation): boolean {
   return (
     one.isStarved === true && one.view.phase === 'running' && !isHeldDown(one) && one.health === undefined
@@ -221,9 +220,9 @@ function memberProblem(
     return warning('member-unavailable', `is unhealthy (${row.role})`, {
       command: 'etcdctl endpoint status --cluster',
     })
-  // Its machine is reported instead.
+  // The problem of the process's machine is reported instead.
   if (one.isUnreachable || one.hasHostFault || isSlow(one)) return undefined
-  // Its alarm is reported instead.
+  // The member's alarm is reported instead.
   if (isDiverged(one)) return undefined
   const { text, fix } = stateOf(one)
   const loss = lossOf(one)
@@ -276,4 +275,38 @@ function stateOf(one: Observation): { readonly text: string; readonly fix: Fix }
   if (isHeldDown(one)) return state('is down', 'start')
   if (view.phase === 'waiting') return state(`is restarting: ${one.lastError ?? view.lastExit}`, 'logs')
   return state(one.health ? 'is not ready' : 'is not responding', 'logs')
+}
+
+/**
+ * Both histories of a fork may have acknowledged writes, so only the user can choose. Either choice ends in
+ * `skedia recover`: the histories have used the same revisions for different objects, so every watcher must
+ * list again, which replacing the member would not achieve.
+ */
+function forkProblem(
+  forked: Observation,
+  observations: readonly Observation[],
+  addressOf: (name: string) => string | undefined,
+): Problem {
+  const { name } = forked.view
+  const members = observations.filter(({ view }) => view.kind === 'store')
+  const others = members.filter((one) => one.view.phase !== 'down' && !isForked(one))
+  const responding = others.filter((one) => memberStatusOf(one)?.isLearner === false)
+  // A recovery needs the quorum to be gone. The members that stay overlap each quorum without the forked one.
+  const surplus = responding.slice(diagnoseQuorum(members).majority - 1)
+  const stepsTo = (purpose: string, stopped: readonly Observation[], survivor: Observation): readonly Fix[] =>
+    [...stopped, survivor].map(({ view }, index, { length }) => ({
+      command: index < stopped.length ? `skedia kill ${view.name} --no-measure` : 'skedia recover',
+      why: `${purpose}, step ${index + 1} of ${length}${addressOf(view.name) ? `, on ${addressOf(view.name)}` : ''}`,
+    }))
+  return {
+    code: 'member-forked',
+    severity: 'error',
+    message:
+      `${name} has stopped serving: its history differs from the others' from entry ${memberStatusOf(forked)?.forkIndex} on, probably ` +
+      'because a member was put back from an older copy. Each history may have acknowledged writes that the other lacks',
+    fixes: [
+      ...(responding[0] ? stepsTo("to keep the others' history", surplus, responding[0]) : []),
+      ...stepsTo(`to keep the history of ${name}`, others, forked),
+    ],
+  }
 }

@@ -14,8 +14,9 @@ import {
   remedyFor,
 } from '../../lib/faults/active/commands.ts'
 import { isMember } from '../../lib/faults/active/fault-target.ts'
-import { assert } from '../../lib/platform/assert.ts'
+import { assert, messageOf } from '../../lib/platform/assert.ts'
 import type { Timer } from '../../lib/platform/clock.ts'
+import type { Log } from '../../lib/platform/log.ts'
 import type { HttpClient } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ChildProcess } from '../../lib/platform/processes.ts'
@@ -33,7 +34,6 @@ import { endpointOf } from '../definition/configuration.ts'
 import { machineOf } from '../definition/machine-list.ts'
 import { healthTimeoutMs } from '../host/health/health-client.ts'
 import { clusterFlag } from '../host/messages/hints.ts'
-import { notingLog } from '../host/messages/noting-log.ts'
 import { type CommandLine, type ProcessView, SupervisedProcess } from '../host/supervised-process.ts'
 import { isChange } from '../state/directory/intent.ts'
 import { type Entry, holdsMembers, Journal } from '../state/directory/journal.ts'
@@ -84,7 +84,7 @@ const faultSyncMs = 1_000
 export class Supervisor {
   readonly platform: Platform
   /** For warnings that the user must see. */
-  readonly log: Platform['log']
+  readonly log: Log
   readonly faults: ActiveFaults
   readonly faultDriver: SupervisorDriver
   /** The token of the metrics relay. */
@@ -152,7 +152,9 @@ export class Supervisor {
     return this.#cluster
   }
 
-  /** The other machines. Undefined on a single host, and until this machine has exchanged its first reports. */
+  /**
+   * The other machines. Undefined on a single host, and until this machine has exchanged its first reports.
+   */
   get remote(): RemoteMachines | undefined {
     return this.#remote
   }
@@ -433,4 +435,19 @@ export class Supervisor {
       `${name} exited (${reason}); restarting in ${restartMs} ms · skedia logs ${name}${flag}`,
     )
   }
+}
+
+/**
+ * Returns a log whose warnings also become notes, unless they repeat the previous one. Users see only a
+ * supervisor's notes. Its log is silent, because its clients warn of every failover.
+ */
+function notingLog(log: Log, onNote: (note: string) => void): Log {
+  let previous = ''
+  const warn: Log['warn'] = (message, fields) => {
+    log.warn(message, fields)
+    const note = fields?.['error'] ? `${message}: ${messageOf(fields['error'])}` : message
+    if (note !== previous) onNote(note)
+    previous = note
+  }
+  return { ...log, warn }
 }

@@ -106,7 +106,10 @@ export class Watchdog {
   }
 }
 
-/** The watchdog's side. Returns when the supervisor has exited, with its state if the watchdog must replace it. */
+/**
+ * The watchdog's side. Returns when the supervisor has exited, with its state if the watchdog must replace
+ * it.
+ */
 export async function awaitSupervisorExit(options: WatchdogOptions): Promise<Predecessor | undefined> {
   const { platform, shell, dir } = options
   let heartbeat = 'null'
@@ -134,9 +137,9 @@ export async function awaitSupervisorExit(options: WatchdogOptions): Promise<Pre
 }
 
 /**
- * Kills a silent supervisor: soon if a signal has stopped it, later if it is blocked, and later still if it is
- * busy. A recovery rewrites the whole store, so during one a busy supervisor is never killed. Silence is counted
- * in checks and not read from a clock, because the whole machine may have been suspended.
+ * Kills a silent supervisor: soon if a signal has stopped it, later if it is blocked, and later still if it
+ * is busy. A recovery rewrites the whole store, so during one a busy supervisor is never killed. Silence is
+ * counted in checks and not read from a clock, because the whole machine may have been suspended.
  * @returns a function that cancels the checks
  */
 function killWhenFrozen(

@@ -149,7 +149,10 @@ function externalEvents({ writes, events }: StepActivity): StepActivity['events'
 export interface RunPlan {
   /** Each injects all perturbations of one kind, the most dangerous first. Most bugs show in these. */
   readonly batches: readonly (readonly Perturbation[])[]
-  /** Faults in a batch can mask each other, so each is also tried as the only one in its step. Dangerous ones come first. */
+  /**
+   * Faults in a batch can mask each other, so each is also tried as the only one in its step. Dangerous ones
+   * come first.
+   */
   readonly singles: readonly Perturbation[]
 }
 

@@ -1,6 +1,6 @@
 /**
- * Tells a fault-free run how long to wait in a step that another such run has finished. The later run can move
- * on as soon as it has the same state, and must wait long if the difference looks like a race.
+ * Tells a fault-free run how long to wait in a step that another such run has finished. The later run can
+ * move on as soon as it has the same state, and must wait long if the difference looks like a race.
  */
 import { differencesOf } from './differences.ts'
 import type { Monitor } from './monitor.ts'

@@ -140,7 +140,9 @@ class Search {
     }
   }
 
-  /** The wrong state of a run that was cut short is only a note: the controller might still have repaired it. */
+  /**
+   * The wrong state of a run that was cut short is only a note: the controller might still have repaired it.
+   */
   #noteUnfinishedRuns(): void {
     const { runner } = this.#baseline
     for (const run of runner.unfinished) {
@@ -187,7 +189,8 @@ class Search {
     if (isStaged && !((await this.#record(lastRecordedStep)) && (await this.#crashFirstSteps())))
       return shrinkAll(baseline, this.#results)
     const review = await this.#record(lastGoodStep)
-    // Paths cannot be compared while pods are held: a held Job outlives a change that would have prevented it.
+    // Paths cannot be compared while pods are held: a held Job outlives a change that would have prevented
+    // it.
     const { holdsPods, holdsJobs } = this.#outline ?? {}
     const hold = (holdsPods && 'the pods are kept unready') || (holdsJobs && 'the Jobs are kept running')
     if (review) await this.#explore(hold || review.obstacle)

@@ -124,7 +124,10 @@ export type TraceEntry =
   | { readonly type: 'step' | 'fault' | 'change' | 'output'; readonly atMs: number; readonly text: string }
 
 export interface Finding {
-  /** The smallest combination found to cause the problems; empty if it needs no fault. Pass it as `only` to replay. */
+  /**
+   * The smallest combination found to cause the problems; empty if it needs no fault. Pass it as `only` to
+   * replay.
+   */
   readonly perturbations: readonly string[]
   /** One sentence per perturbation. */
   readonly causes: readonly string[]

@@ -99,7 +99,9 @@ export const operationNames = (
   ] as const
 ).flatMap(([weight, names]) => Array.from({ length: weight }, () => names).flat())
 
-/** The code that applies faults. Each driver must implement the kinds that list it, and refuses all others. */
+/**
+ * The code that applies faults. Each driver must implement the kinds that list it, and refuses all others.
+ */
 export type Driver =
   /** A cluster whose pods are real containers: `active/wanted-state.ts` and `cluster/network/`. */
   | 'real-pods'
@@ -116,7 +118,8 @@ export type Driver =
 
 /**
  * What a fault does to the processes or the packets of its target. Reports use it to say what a run has
- * tested, and operations to find out whether a process can work. `other` stops no process and loses no packet.
+ * tested, and operations to find out whether a process can work. `other` stops no process and loses no
+ * packet.
  */
 type Harm = 'crash' | 'power-loss' | 'freeze' | 'partition' | 'bad-network' | 'other'
 
@@ -184,7 +187,9 @@ export const faultKinds = {
     takes: ['process', 'machine', 'node', 'pod'],
     state: 'separates',
   },
-  /** How a schedule spells a `partition` into named groups: the target `with` others, and the group `from`. */
+  /**
+   * How a schedule spells a `partition` into named groups: the target `with` others, and the group `from`.
+   */
   split: { fields: { with: group([]), from: group(['rest']) }, drivers: [], harm: 'partition' },
   /** Two halves of the members reach each other only through the target. */
   bridge: { drivers: ['fault-port', 'simulation'], harm: 'partition' },
@@ -345,9 +350,9 @@ export interface VolumeCounts {
 /** A fault as it was injected. */
 export interface Injection {
   readonly fault: Fault
-  /** The processes that it hit, with roles resolved. */
+  /** The processes that the fault hit, with roles resolved. */
   readonly targets: readonly string[]
-  /** When it was seen to have taken effect. */
+  /** When the fault was seen to have taken effect. */
   readonly startMs: number
   readonly endMs: number
   /** Evidence that it took effect, such as `41 frames lost`, if there is any. */

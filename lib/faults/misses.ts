@@ -4,11 +4,11 @@ import { describeFault, type Fault, type Injection, roles, type Schedule } from 
 /** Something that a run was asked to do and did not do. */
 export interface Miss {
   readonly message: string
-  /** Whether it follows from the input alone. Otherwise, another timing could have avoided it. */
+  /** Whether the miss follows from the input alone. Otherwise, another timing could have avoided it. */
   readonly isMistake: boolean
 }
 
-/** `processes` are all that have existed during the run. Without them, names are not checked. */
+/** `processes` are all those that have existed during the run. Without them, names are not checked. */
 export function missesOf(
   schedule: Schedule,
   injections: readonly Injection[],

@@ -14,3 +14,6 @@ export class FaultRefused extends Error {
     this.remedy = remedy
   }
 }
+
+/** The pod that a fault names does not run, or cannot take that fault. */
+export class PodRefused extends FaultRefused {}

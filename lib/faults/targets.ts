@@ -19,7 +19,7 @@ export function isRole(target: string): boolean {
 
 /**
  * Replaces each role with the processes that have it, and completes the names of pods. A role that is named
- * twice stands for two processes. If `verb` ends a fault, a role means the replica that has the fault.
+ * twice stands for two processes. After `kill leader`, the `leader` of `start` is the killed member.
  * @throws FaultRefused if no process has a role
  */
 export function resolveTargets(

@@ -38,7 +38,7 @@ export function grantFor(files: Files, { cluster, dir }: FoundCluster, machine: 
   const isControlPlane = machine.role === 'control-plane'
   const settings = {
     ...settingsOf(cluster),
-    // Any other address belongs to this machine alone.
+    // Any address but 0.0.0.0 belongs to this machine alone, so the new one must not publish on it.
     publishAddress: cluster.publishAddress === '0.0.0.0' ? cluster.publishAddress : undefined,
     nodeIdentities: undefined,
     configKeys: undefined,

@@ -31,7 +31,7 @@ import { type MachineReport, Reports } from '../../machines/reports.ts'
 
 export interface HeartbeatResponse {
   readonly report: MachineReport
-  /** Only if it is newer than the caller's. */
+  /** Sent only if this registry is newer than the caller's. */
   readonly registry?: Registry | undefined
 }
 
@@ -319,7 +319,7 @@ export class MachineAgent implements RemoteMachines {
     const { platform, supervisor } = managed
     const running = supervisor.views().filter(({ phase }) => phase !== 'stopped')
     await Promise.all(running.map(({ name }) => supervisor.stopProcess(name)))
-    // Of the others, it keeps those that are known to be in the cluster, for the advice to join again.
+    // Keep the machines that are known to be in the cluster, so that `status` can say where to join again.
     const known = this.#remover ? [this.#remover] : (this.#newest?.machines ?? [])
     if (!managed.cluster.isRemoved)
       await managed.update((current) => {

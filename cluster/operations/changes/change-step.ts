@@ -12,7 +12,7 @@ import { once, type Step, type Wait, waitFor } from '../step.ts'
 export interface Facts {
   readonly cluster: ClusterFile
   readonly status: ClusterStatus
-  /** Of this machine. */
+  /** The processes of this machine. */
   readonly processes: readonly Observation[]
   /** From a linearizable read. Empty if the change does not concern members. */
   readonly members: readonly ListedMember[]

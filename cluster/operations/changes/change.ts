@@ -1,4 +1,9 @@
 /** The operation that changes a running cluster: it observes for the plans, and performs their steps. */
+import { nodes } from '../../../lib/api/core/node.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { isNotFound } from '../../../lib/api/meta/status.ts'
+import type { Pod } from '../../../lib/api/types.ts'
+import type { ApiClient } from '../../../lib/client/index.ts'
 import { messageOf, unreachable } from '../../../lib/platform/assert.ts'
 import { affecting, obstaclesIn, requireNoObstacle } from '../obstacles.ts'
 import type { ClusterCalls } from '../../../store/index.ts'
@@ -11,6 +16,7 @@ import { ensureNodeNetwork } from '../../network/node-network.ts'
 import { insideVirtualHost } from '../../network/rootless/virtual-host.ts'
 import { setAside } from '../../state/store/member-data.ts'
 import { withApi, withStoreMember } from '../../state/store/admin-clients.ts'
+import { namesOfReadyNodes } from '../../supervisor/readiness.ts'
 import { type Change, type Reset, type Rotation } from '../../state/directory/intent.ts'
 import type { Progress } from '../../state/directory/journal.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
@@ -25,7 +31,6 @@ import {
   planMachineRemove,
 } from './machine-plans.ts'
 import { planMemberAdd, planMemberRemove, planMemberReplace } from './member-plans.ts'
-import { deleteNode, drainNode, requireReadyNode } from './node-calls.ts'
 import { planNodeAdd, planNodeRemove } from './node-plans.ts'
 import { nodeNameOf } from '../../definition/node-identity.ts'
 
@@ -188,4 +193,43 @@ export async function issueCertificates(managed: ManagedCluster): Promise<void> 
     managed.note(`cannot update the user's copy of the credentials: ${messageOf(error)}`)
   }
   if (renewed.length > 0) managed.note(`renewed certificates: ${renewed.join(' ')}`)
+}
+
+/**
+ * Cordons the node and evicts its pods, within their PodDisruptionBudgets. @throws Error while any remains
+ */
+async function drainNode(api: ApiClient, name: string): Promise<void> {
+  await api
+    .resource(nodes)
+    .patch(name, { spec: { unschedulable: true } }, { type: 'merge' })
+    .catch(ignoreNotFound)
+  const { items } = await api.resource(pods).list({ fieldSelector: `spec.nodeName=${name}` })
+  const remaining = items.filter(isEvictable).map(({ metadata }) => metadata)
+  await Promise.all(
+    remaining
+      .filter((pod) => pod.deletionTimestamp === undefined)
+      .map((pod) => {
+        const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: pod.name } }
+        return api.resource(pods, pod.namespace).createSubresource(pod.name, 'eviction', eviction)
+      }),
+  )
+  if (remaining[0]) throw new Error(`${remaining.length} pods remain, such as ${remaining[0].name}`)
+}
+
+/** @throws Error */
+async function requireReadyNode(api: ApiClient, name: string): Promise<void> {
+  if (!namesOfReadyNodes(await api.resource(nodes).list()).includes(name)) throw new Error('it is not Ready')
+}
+
+async function deleteNode(api: ApiClient, name: string): Promise<void> {
+  await api.resource(nodes).delete(name).catch(ignoreNotFound)
+}
+
+function isEvictable({ metadata }: Pod): boolean {
+  const isMirror = metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
+  return !isMirror && !metadata.ownerReferences?.some(({ kind }) => kind === 'DaemonSet')
+}
+
+function ignoreNotFound(error: unknown): void {
+  if (!isNotFound(error)) throw error
 }

@@ -30,9 +30,9 @@ export function planMachineRemove(
       }
     )
   return (
-    // Their apiservers accept its certificates until they know.
+    // The other machines' apiservers accept the removed machine's certificates until they get the registry.
     once<ChangeStep>(progress, { kind: 'send-registry', name: 'inform the other control-plane machines' }) ??
-    // By the time its last report is stale, it has stopped its kubelet, which could register the node again.
+    // A running kubelet could register the node again. It has stopped when the machine's report is stale.
     (isUp ? waitFor(`${address} to leave`) : undefined) ??
     once<ChangeStep>(progress, {
       kind: 'delete-node',

@@ -118,7 +118,7 @@ function joiningStepName(name: string): string {
   return `mark ${name} as joining`
 }
 
-/** Only for a member that the store does not list. */
+/** Moves a member's data aside. The store must no longer list that member. */
 function planSetAside(facts: Facts, { name, aside }: Target): Next {
   const isActive = (processOf(facts, name)?.view.phase ?? 'stopped') !== 'stopped'
   if (!isActive && !facts.data.includes(name)) return undefined

@@ -59,7 +59,7 @@ export interface Material {
   /** By path relative to the cluster's directory. */
   readonly files: ReadonlyMap<string, Uint8Array>
   readonly source: { readonly snapshot: ByteSource } | { readonly survivor: string } | undefined
-  /** Where the store that this one replaces began. */
+  /** The first revision of the store that is being replaced. */
   readonly formerRevision?: number | undefined
 }
 
@@ -71,7 +71,7 @@ interface Parts {
   readonly onNote?: ((note: string) => void) | undefined
 }
 
-/** More than a store can sustain. The apiserver accepts 15 digits, which lasts until the year 2286. */
+/** More writes than a store can sustain. The apiserver accepts 15 digits, which lasts until the year 2286. */
 const revisionsPerMs = 100
 const dismissalTimeoutMs = 4_000
 
@@ -108,8 +108,8 @@ export async function settleRebuild(site: Site & Pick<Parts, 'onNote'>, attempt:
 }
 
 /**
- * The clock is ahead of every revision that an earlier store has used, even of one that began with the same
- * snapshot. If it is visibly wrong, the best guess is a large step.
+ * Derives the first revision from the time, which is ahead of every revision that an earlier store has used,
+ * even one that began with the same snapshot. If the clock is visibly wrong, a large step is the best guess.
  */
 export function firstRevisionAt(wallMs: number, highestKnown: number): number {
   const fromClock = Math.floor(wallMs) * revisionsPerMs
@@ -226,7 +226,7 @@ class Rebuilder {
     const directory = treePath(this.#staging, 'members', name)
     platform.disk.removeTree(directory)
     platform.files.makeDirectory(directory, { mode: 0o700 })
-    // Like any member, it would end the process if its disk failed.
+    // `restoreSnapshot` calls `fatal` if the disk fails, which here must only fail the operation.
     await new Promise((resolve, reject) => {
       restoreSnapshot(
         { ...platform, fatal: reject },
@@ -292,7 +292,7 @@ class Rebuilder {
     )
   }
 
-  /** Known once `cluster.json` has been set aside, unless its damage is the reason for the restore. */
+  /** The definition before the rebuild. Undefined until it has been set aside, and if it is damaged. */
   #former(): ClusterFile | undefined {
     try {
       return readClusterFile(this.#site.platform.files, this.#intent.aside)
@@ -308,7 +308,8 @@ class Rebuilder {
   }
 
   /**
-   * A machine that misses this, or runs an earlier release, finds out when its next heartbeat arrives here.
+   * Tells the other machines to stop the old store. One that misses the call, or runs an earlier release,
+   * finds out with its next heartbeat.
    */
   async #dismiss(): Promise<void> {
     const { platform, dir } = this.#site
@@ -353,7 +354,7 @@ class Rebuilder {
     files.write(path, bytes, { mode: /\.(crt|pub)$/.test(path) ? 0o644 : 0o600, isDurable: true })
   }
 
-  /** Durably, because the next rebuild installs whatever it finds there. */
+  /** The removal is synced, because the next rebuild installs whatever it finds in that directory. */
   #removeStaging(): void {
     const { platform, dir } = this.#site
     platform.disk.removeTree(this.#staging)

@@ -124,7 +124,7 @@ export async function recoverStore(
   return `recovered the store from ${survivor}; the old data is in ${intent.aside}${next}`
 }
 
-/** Of equal logs, one on this machine. @throws CliError */
+/** Chooses the member with the newest log, and among equals one on this machine. @throws CliError */
 function chooseSurvivor(cluster: ClusterFile, members: readonly Observation[]) {
   const isRemote = ({ name }: { readonly name: string }) =>
     cluster.machine !== undefined && numberOf(name) !== cluster.machine.number

@@ -25,7 +25,8 @@ export function planReset(facts: ResetFacts, progress: Progress): ResetStep | Wa
   const staging = once<ResetStep>(progress, { kind: 'stage', name: 'stage the backup', isPreparation: true })
   if (staging) return staging
   if (once(progress, replace)) {
-    // They would act on a mixture of both states. A new supervisor starts them again.
+    // The controllers would act on a mixture of both states. They are checked at every step, because a new
+    // supervisor starts them again.
     const isActive = facts.processes.some(({ view }) => view.phase !== 'stopped')
     return isActive ? { kind: 'stop', name: 'stop the controllers and schedulers' } : replace
   }

@@ -61,7 +61,7 @@ export function resetOperation(managed: ManagedCluster, intent: Reset): Operatio
   const observe = async (): Promise<ResetFacts> => {
     const all = await supervisor.observe(['controller-manager', 'scheduler'])
     const { faults } = supervisor
-    // One that a fault holds down remembers nothing, and stays down.
+    // A process that a fault holds down has no cache to discard, so it stays down.
     return {
       processes: all.filter(({ view }) => view.phase !== 'down'),
       faulty: faults.list().flatMap((one) => processesUnder(faults.layout, one)),

@@ -11,7 +11,7 @@ import { type ApiClient, keyOf, listAll } from '../../../lib/client/index.ts'
 
 /** As `namespace/name`. */
 export interface KeyUsers {
-  /** They mount a token, and usually `ca.crt`. */
+  /** The pods that mount a token, and usually `ca.crt`. */
   readonly pods: readonly string[]
   readonly tokenSecrets: readonly string[]
   /** A request is deleted an hour after it was answered, so older certificates are not known. */

@@ -94,7 +94,10 @@ function planMove({ cluster }: RotationFacts, to: RotationGoal | undefined): Nex
   return { kind: 'announce', name, from: cluster.registry.rotation, to: goal }
 }
 
-/** With the id, because an entry of the journal can outlast its rotation and take part in the next. */
+/**
+ * A step's name includes the rotation's id, because a journal entry can outlast one rotation and take part in
+ * the next.
+ */
 function nameOf({ id, stage }: RotationGoal, step: string): string {
   return `${step} (${stage}, ${id})`
 }
@@ -126,7 +129,7 @@ function planStage(facts: RotationFacts, goal: RotationGoal, progress: Progress)
   const install = once(progress, installStep(goal))
   if (install) return install
   const { processes } = facts.cluster
-  // Only one process is down at a time, and none that is paused can keep its old keys.
+  // All processes must be ready first. Then only one is down at a time, and no paused one keeps its old keys.
   for (const { name } of processes) {
     const next = planReady(facts, name)
     if (next) return next

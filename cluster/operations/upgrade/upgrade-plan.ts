@@ -23,7 +23,10 @@ export interface UpgradeFacts {
   readonly processes: readonly Observation[]
   /** The members of all machines that do not follow the leader, as they report it themselves. */
   readonly unhealthyMembers: readonly string[]
-  /** Of these members and of this machine. After the first step, they include the upgrade's own kills. */
+  /**
+   * What stops those members or this machine's processes. From the first step on, that includes the upgrade's
+   * own kills.
+   */
   readonly obstacles: readonly Obstacle[]
 }
 
@@ -105,7 +108,7 @@ function isUnderOld(facts: UpgradeFacts, name: string): boolean {
   return (stateOf(facts, name) ?? 'down') !== 'down'
 }
 
-/** As the old supervisor sees it. */
+/** The state of a process, as the old supervisor sees it. */
 function stateOf({ old }: UpgradeFacts, name: string): string | undefined {
   return (
     old?.members.find((row) => row.name === name)?.role ??

@@ -142,7 +142,7 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
       writePidFile(managed)
       // After SIGTERM, the old supervisor would stop the pods.
       if (old.isAlive()) await endProcess(platform, old.supervisorPid, 'SIGKILL')
-      // Its watchdog holds back only while the upgrade is in the journal.
+      // The old watchdog would take over as soon as the upgrade has left the journal.
       await killOrphans(platform, managed.paths.children, ({ name }) => name === watchdogName)
       return
     default:
@@ -150,9 +150,9 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
   }
 }
 
-/** The new supervisor does not inherit them. */
+/** Names the injected faults, which end because the new supervisor does not inherit them. */
 async function noteEndingFaults(managed: ManagedCluster, old: ControlClient): Promise<void> {
-  // The first releases report neither.
+  // The first releases report neither faults nor impairments.
   const status: Partial<ClusterStatus> = await old.status()
   const { faults = [], impairments = [] } = status
   const ending = [...faults.map(describeRow), ...impairments.map(describeImpairment)]
@@ -172,7 +172,8 @@ async function backUp(managed: ManagedCluster): Promise<void> {
 async function prepare(managed: ManagedCluster): Promise<void> {
   const { platform, cluster, certificates } = managed
   const faults = certificates.faults(cluster, platform.clock.wallMs())
-  // A supervisor of release 0.3.0 would reissue them without the machine's group, so that waits for its exit.
+  // Outdated certificates are renewed after the handover. A supervisor of release 0.3.0 would issue them
+  // again without the machine's group.
   const canWait = cluster.machine !== undefined && faults.every(({ reason }) => reason === 'outdated')
   if (!canWait) await certificates.ensure(cluster, platform.clock.wallMs())
   writeConfiguration(platform.files, managed)
@@ -185,7 +186,10 @@ async function endProcess({ processes, clock }: Platform, pid: number, signal: s
   while (processes.find(pid) && clock.monotonicMs() < deadlineMs) await sleep(clock, pollMs)
 }
 
-/** One at a time and in reverse order, so that the cluster stays available. */
+/**
+ * Returns the processes to the old supervisor, one at a time and in reverse, so that the cluster stays
+ * available.
+ */
 async function handBack({ managed, old }: Handover, { completed }: Progress): Promise<string> {
   const { supervisor } = managed
   if (completed.length === 0) return 'nothing has changed'

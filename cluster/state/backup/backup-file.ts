@@ -38,7 +38,7 @@ type Hashing = Pick<Platform, 'clock' | 'crypto'>
 const format = 1
 const chunkBytes = 1024 * 1024
 const tarBlockBytes = 512
-/** A backup has about twenty, and one more for each static pod and node. */
+/** A backup has about twenty entries, and one more for each static pod and node. */
 const entriesMax = 10_000
 /** No segment starts with a dot, so no path leaves the cluster's directory. */
 const restorablePath = /^(pki|manifests\/n\d+)\/[^./][^/]*$/

@@ -23,7 +23,7 @@ interface BackupOptions {
   readonly mayBeTorn?: boolean
 }
 
-/** Twice what the store needs to accept writes. */
+/** Twice the free space that the store needs to accept writes. */
 const reserveBytes = 128 * 1024 * 1024
 
 /**
@@ -45,7 +45,7 @@ export async function takeBackup(
   const create = (name: string): DiskFile => {
     const file = createPrivateFile(platform, name)
     opened.push(file)
-    return isRunning ? sparingTheStore(platform, clusterPaths(found.dir).data, file) : file
+    return isRunning ? withStoreReserve(platform, clusterPaths(found.dir).data, file) : file
   }
   try {
     if (files.exists(path)) throw new Error('the file already exists')
@@ -86,8 +86,10 @@ export async function takeBackup(
   }
 }
 
-/** On the store's file system, writes fail as on a full disk while the store still has room. */
-function sparingTheStore(platform: ClusterPlatform, data: string, file: DiskFile): DiskFile {
+/**
+ * If `file` shares the store's file system, its writes fail before they take the space that the store needs.
+ */
+function withStoreReserve(platform: ClusterPlatform, data: string, file: DiskFile): DiskFile {
   if (platform.spaceAt(file.path)?.device !== platform.spaceAt(data)?.device) return file
   return {
     ...file,

@@ -16,11 +16,14 @@ export interface Write {
 const nodePrefix = '/registry/minions/'
 const podPrefix = '/registry/pods/'
 const nodeLeasePrefix = '/registry/leases/kube-node-lease/'
-/** The apiservers' and kubelets' own keys. */
+/** The keys that describe the running apiservers and kubelets, which a reset leaves alone. */
 const ignored = /^\/registry\/(create_fence\/|csinodes\/|leases\/(kube-node-lease\/|kube-system\/apiserver-))/
-/** Worthless once they are old, so they are deleted but never brought back. */
+/** Events and Leases are worthless once they are old, so they are deleted but never brought back. */
 const volatile = /^\/registry\/(events|leases)\//
-/** Objects with this cluster's CA or addresses. A backup, perhaps of another, must not overwrite them. */
+/**
+ * Objects with this cluster's CA or addresses. A backup, which may be another cluster's, must not overwrite
+ * them.
+ */
 const published =
   /^\/registry\/(configmaps\/([^/]+\/kube-root-ca\.crt|kube-system\/extension-apiserver-authentication)|(services\/endpoints|endpointslices)\/default\/kubernetes)$/
 /** Other objects need these to exist. */

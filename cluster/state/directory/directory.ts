@@ -46,7 +46,7 @@ export function removeUnusedDirectory(
     [marker, logs, run].includes(path) || isEmptyDirectory(files, path)
   if (!files.exists(marker) || !files.list(dir).every((name) => isUnused(`${dir}/${name}`))) return false
   requireAccess(shell, files, dir)
-  // An `up` may be about to define one.
+  // This throws if a running `up` has the lock, and is about to define a cluster here.
   if (files.exists(run)) lockDirectory(platform, { dir, name: dir }).release()
   files.removeTree(dir)
   return true

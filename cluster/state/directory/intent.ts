@@ -48,7 +48,7 @@ export interface Rebuild {
   readonly kind: 'rebuild'
   readonly cause: 'recover' | 'restore' | 'join'
   readonly aside: string
-  /** The processes that it stops, and starts again if it is undone. */
+  /** The processes that the rebuild stops, and starts again if it is undone. */
   readonly running: readonly string[]
 }
 

@@ -72,25 +72,25 @@ export function requireAccess(shell: Shell, files: Files, dir: string): void {
  * The index of clusters created with `--dir`. The file `<id>` contains the directory, and `<id>.mount` the
  * mount point of its disk.
  */
-function elsewhere(shell: Shell, files: Files): string {
+function indexDirectory(shell: Shell, files: Files): string {
   return `${stateHome(shell, files)}/elsewhere`
 }
 
 /** Lets commands find a cluster outside the state directory by name. */
 export function rememberCluster(shell: Shell, files: Files, { dir, cluster }: FoundCluster): void {
   if (dir === canonicalPath(files, `${stateHome(shell, files)}/${cluster.name}`)) return
-  files.makeDirectory(elsewhere(shell, files))
-  files.write(`${elsewhere(shell, files)}/${cluster.id}`, dir)
+  files.makeDirectory(indexDirectory(shell, files))
+  files.write(`${indexDirectory(shell, files)}/${cluster.id}`, dir)
   const mounts = mountPointsUnder(files, '/').filter((path) => `${dir}/`.startsWith(`${path}/`))
   const [mount] = mounts.toSorted((one, other) => other.length - one.length)
-  const record = `${elsewhere(shell, files)}/${cluster.id}.mount`
+  const record = `${indexDirectory(shell, files)}/${cluster.id}.mount`
   if (mount === undefined) files.remove(record)
   else files.write(record, mount)
 }
 
 /** A new cluster would be created in the mount point, and hidden when the disk returns. @throws CliError */
 export function requireMountedDisk(shell: Shell, files: Files, dir: string): void {
-  const index = elsewhere(shell, files)
+  const index = indexDirectory(shell, files)
   if (files.exists(clusterPaths(dir).clusterFile) || !files.exists(index)) return
   for (const record of files.list(index).map((name) => `${index}/${name}`)) {
     if (!files.exists(`${record}.mount`) || files.readText(record) !== dir) continue
@@ -111,7 +111,8 @@ export function requireMountedDisk(shell: Shell, files: Files, dir: string): voi
 
 /** Reverts `rememberCluster`. */
 export function forgetCluster(shell: Shell, files: Files, { cluster }: FoundCluster): void {
-  for (const name of [cluster.id, `${cluster.id}.mount`]) files.remove(`${elsewhere(shell, files)}/${name}`)
+  for (const name of [cluster.id, `${cluster.id}.mount`])
+    files.remove(`${indexDirectory(shell, files)}/${name}`)
 }
 
 /**
@@ -204,13 +205,13 @@ export function findCluster(
 export function allClusters(shell: Shell, files: Files): readonly FoundCluster[] {
   const home = stateHome(shell, files)
   if (!files.exists(home)) return []
-  const others = files.exists(elsewhere(shell, files)) ? files.list(elsewhere(shell, files)) : []
+  const others = files.exists(indexDirectory(shell, files)) ? files.list(indexDirectory(shell, files)) : []
   const dirs = new Set(
     [
       ...files.list(home).map((name) => `${home}/${name}`),
       ...others
         .filter((name) => !name.endsWith('.mount'))
-        .map((id) => files.readText(`${elsewhere(shell, files)}/${id}`)),
+        .map((id) => files.readText(`${indexDirectory(shell, files)}/${id}`)),
     ].map((dir) => canonicalPath(files, dir)),
   )
   return [...dirs].flatMap((dir) => {

@@ -107,7 +107,7 @@ function controlPlaneCertificates(cluster: ClusterFile): readonly CertificateSpe
       ],
       ipAddresses: ['127.0.0.1', '::1', serviceAddress, ...endpointAddresses(cluster), ...extra.ipAddresses],
     }),
-    // It belongs to no group, because a Node's address could point at an apiserver.
+    // This identity is in no group, because an apiserver presents it to whatever a Node's address points at.
     client('apiserver-kubelet', 'kube-apiserver-kubelet-client'),
     leaf({
       name: 'front-proxy-client',

@@ -45,7 +45,7 @@ export async function createRoots(
 ): Promise<readonly NewRoot[]> {
   const roots: NewRoot[] = []
   for (const name of caNames.filter((one) => goal.subjects.includes(one))) {
-    // A name of its own, because some clients try only the first CA that has an issuer's name.
+    // The new CA gets a new name, because some clients try only the first CA that has an issuer's name.
     const { certificate, privateKey } = await x509.createCa({
       commonName: `skedia-${clusterName}-${name}-${goal.id}`,
     })

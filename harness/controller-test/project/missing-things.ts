@@ -56,7 +56,9 @@ export function unreachableText({ host, port, isByName }: Unreachable, services:
 
 /** Whether the controller has failed to connect to a pod or Service. */
 export function lacksStub(output: readonly string[]): boolean {
-  return patterns.some(([pattern, , remedy]) => remedy === 'stub' && output.some((line) => pattern.test(line)))
+  return patterns.some(
+    ([pattern, , remedy]) => remedy === 'stub' && output.some((line) => pattern.test(line)),
+  )
 }
 
 export function missingThings(output: readonly string[]): readonly string[] {

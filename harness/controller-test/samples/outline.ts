@@ -14,7 +14,9 @@ export interface Outline {
   readonly badChange: SampleChange | undefined
   /** Made and undone in a scenario of their own, without faults. */
   readonly metadataChanges?: readonly SampleChange[]
-  /** Tested like `metadataChanges`. To ignore one is a bug if the controller acts on it in a fresh cluster. */
+  /**
+   * Tested like `metadataChanges`. To ignore one is a bug if the controller acts on it in a fresh cluster.
+   */
   readonly ignoredChanges?: readonly SampleChange[]
   /** Keeps the pods of Jobs from completing. */
   readonly holdsJobs?: boolean

@@ -67,7 +67,10 @@ export function processesUnder(layout: Layout, fault: ParsedFault): readonly str
   return targetsIn(fault).flatMap((target) => processesOf(layout, target))
 }
 
-/** Turns a fault of a schedule into one of the list. It must name no role. @throws FaultRefused, UnsupportedFault */
+/**
+ * Turns a fault of a schedule into one of the list. It must name no role. @throws FaultRefused,
+ * UnsupportedFault
+ */
 export function parseFault(layout: Layout, fault: UntimedFault): ParsedFault {
   const given = parseTarget(fault.target, layout)
   if (fault.kind === 'split')

@@ -90,8 +90,8 @@ function faultsEndedBy(
   const named = candidates.filter((fault) =>
     [nameOf(fault), ...targetsIn(fault).map(({ name }) => name)].includes(target.name),
   )
-  // 2. Those that hit the target's processes under another name. A process cannot recover without its machine,
-  // so `start m2` powers n2 on. Only `heal` also looks inwards: `heal n2` ends a fault of m2's disk.
+  // 2. Those that hit the target's processes under another name. A process cannot recover without its
+  // machine, so `start m2` powers n2 on. Only `heal` also looks inwards: `heal n2` ends a fault of m2's disk.
   const own = processesOf(layout, target)
   const overlapping = candidates
     .filter((fault) => action === 'heal' || !isOfProcess(fault))

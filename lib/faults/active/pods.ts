@@ -1,4 +1,6 @@
-/** Finds the pod that a fault names, and applies faults to simulated pods, in memory or under a supervisor. */
+/**
+ * Finds the pod that a fault names, and applies faults to simulated pods, in memory or under a supervisor.
+ */
 import { mirrorAnnotation } from '../../api/core/pod-conditions.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
@@ -7,7 +9,7 @@ import { unreachable } from '../../platform/assert.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import { stretched } from '../../platform/timeouts/slowdown.ts'
 import { isAppliedBy } from '../fault.ts'
-import { FaultRefused } from '../refusal.ts'
+import { FaultRefused, PodRefused } from '../refusal.ts'
 import { isTargetedKind, type ParsedFault, type TargetedFault, targetsIn } from './active-fault.ts'
 import type { Outcomes } from './active-faults.ts'
 import { type FaultTarget, uidOf } from './fault-target.ts'
@@ -74,5 +76,5 @@ export function admitWithSimulatedPods(fault: ParsedFault): void {
   if (pod ? fault.kind !== 'kill' : needsRealPods(fault.kind))
     throw new FaultRefused('E_USAGE', attempted, found)
   if (pod && uidOf(pod) === undefined)
-    throw new FaultRefused('E_NOT_RUNNING', attempted, 'no node runs such a pod')
+    throw new PodRefused('E_NOT_RUNNING', attempted, 'no node runs such a pod')
 }

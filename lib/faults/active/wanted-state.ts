@@ -9,7 +9,10 @@ import type { ActiveFault, TargetedFault } from './active-fault.ts'
 import { type FaultTarget, isMember, type Layout, processesOf, uidOf } from './fault-target.ts'
 import { linksAcross, type Sides, sidesOf } from './partition.ts'
 
-/** If faults stop a process in several ways, the last of these wins. Unlike a `killed` process, one that is `off` closes no socket. */
+/**
+ * If faults stop a process in several ways, the last of these wins. Unlike a `killed` process, one that is
+ * `off` closes no socket.
+ */
 const stops = ['paused', 'killed', 'off'] as const
 
 /** Whatever is not listed has no fault. Each driver accounts for every field with `assertAllHandled`. */

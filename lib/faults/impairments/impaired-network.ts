@@ -6,7 +6,13 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, withDeadline } from '../../platform/clock.ts'
-import { type GrpcChannel, type GrpcClientStream, GrpcError, grpcCodes } from '../../platform/grpc.ts'
+import {
+  type GrpcChannel,
+  type GrpcClientStream,
+  GrpcError,
+  type GrpcServerCall,
+  grpcCodes,
+} from '../../platform/grpc.ts'
 import {
   type Address,
   type ByteConnection,
@@ -21,7 +27,6 @@ import {
   socketPathOf,
 } from '../../platform/network.ts'
 import { DelayLine } from './delay-line.ts'
-import { impairedCall } from './impaired-call.ts'
 import type { Direction, LinkGate, Remote } from './link-gate.ts'
 
 /** `delayMsOf` is called for each frame that is sent on a dialled connection, and for each blocked dial. */
@@ -249,4 +254,40 @@ function impairedChannel(gate: LinkGate, remote: string, inner: GrpcChannel, clo
     },
     close: () => inner.close(),
   }
+}
+
+/** A gRPC server's call that has lost a message fails when the link heals. */
+function impairedCall(inner: GrpcServerCall, gate: LinkGate): GrpcServerCall {
+  let isOver = false
+  const pass = gate.stream(undefined, () => {
+    if (isOver) return
+    inner.finish({ code: grpcCodes.unavailable, message: 'the links were cut while the call was open' })
+    outer.onCancel()
+  })
+  const end = (send: () => void): void => {
+    isOver ||= pass('out', send)
+  }
+  const outer: GrpcServerCall = {
+    path: inner.path,
+    metadata: inner.metadata,
+    peer: inner.peer,
+    remote: inner.remote,
+    timeoutMs: inner.timeoutMs,
+    onMessage: () => {},
+    onEnd: () => {},
+    onCancel: () => {},
+    onDrain: () => {},
+    send: (message) => pass('out', () => inner.send(message)),
+    bufferedBytes: () => inner.bufferedBytes(),
+    reply: (message) => end(() => inner.reply(message)),
+    finish: (status, trailers) => end(() => inner.finish(status, trailers)),
+  }
+  inner.onMessage = (message) => pass('in', () => outer.onMessage(message))
+  inner.onEnd = () => pass('in', () => outer.onEnd())
+  inner.onDrain = () => pass('in', () => outer.onDrain())
+  inner.onCancel = () => {
+    isOver = true
+    outer.onCancel()
+  }
+  return outer
 }
