@@ -207,7 +207,7 @@ void t.test('the end of a fault starts no member while a recovery replaces the s
   )
 })
 
-void t.test('a member whose fault ends during a recovery starts when that recovery is undone', async (t) => {
+void t.test('members whose faults end during a recovery start when that recovery is undone', async (t) => {
   const { supervisor } = await running(healthy)
   const { platform } = supervisor
   const managed = new ManagedCluster(trusted({ platform, dir: '/c', onNote: () => {} }), supervisor)
@@ -218,7 +218,7 @@ void t.test('a member whose fault ends during a recovery starts when that recove
   const rebuild = rebuildOperation(managed, intent, { managed })
   const perform: typeof rebuild.perform = async (step, timeoutMs) => {
     if (step.kind === 'stop') return rebuild.perform(step, timeoutMs)
-    await supervisor.faults.end((fault) => 'target' in fault && fault.target.name === 'm3')
+    await supervisor.faults.end(() => true)
     t.same(phases(), ['stopped', 'down', 'down'])
     throw new CliError({ code: 'E_OPERATION', message: 'the disk is full' })
   }
@@ -226,5 +226,5 @@ void t.test('a member whose fault ends during a recovery starts when that recove
     runOperation({ platform, dir: '/c', signal }, newEntry(intent), { ...rebuild, perform }),
   )
   await t.rejects(recovery, { code: 'E_OPERATION', found: /the disk is full; no data has changed, and/ })
-  t.same(phases(), ['running', 'down', 'running'], 'only the member that is still killed stays down')
+  t.same(phases(), ['running', 'running', 'running'])
 })

@@ -1,6 +1,6 @@
 /** The fault-free runs of a controller test, and perturbed runs judged against them. */
 import type { Config } from './config.ts'
-import { describePerturbation, type Perturbation, planPerturbations } from './perturbation.ts'
+import { describePerturbation, type Perturbation, planPerturbations, showsOldSpec } from './perturbation.ts'
 import { Precedents } from './precedents.ts'
 import { lacksStub, missingThings } from './project/missing-things.ts'
 import { outputOf } from './report-text.ts'
@@ -143,7 +143,7 @@ export class Baseline {
   ): Promise<TrialResult> {
     const skipped = Math.min(...perturbations.filter(({ kind }) => kind === 'skip').map(({ step }) => step))
     const alternative = Number.isFinite(skipped) ? await this.#alternative(skipped) : undefined
-    const rolledBack = perturbations.find(({ isCustomOnly }) => isCustomOnly)?.step ?? Infinity
+    const rolledBack = perturbations.find(showsOldSpec)?.step ?? Infinity
     return this.#run(label, {
       perturbations,
       seed: plan.seed ?? seeds.perturbed,

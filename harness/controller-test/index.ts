@@ -2,7 +2,7 @@
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { Baseline } from './baseline.ts'
 import { configOf } from './config.ts'
-import { parsePerturbation } from './perturbation.ts'
+import { parsePerturbation, showsOldSpec } from './perturbation.ts'
 import { findingText } from './report-text.ts'
 import { KnownProblems } from './problems.ts'
 import { Runner } from './runner.ts'
@@ -33,7 +33,7 @@ export async function prepareControllerTest(
   const baseline = new Baseline(config, runner, new KnownProblems())
   const failed = await baseline.record().finally(() => runner.release())
   if (failed) throw new Error(findingText(baseline.findingOf(failed)))
-  const perturbations = baseline.perturbations().flatMap(({ id, isCustomOnly }) => (isCustomOnly ? [] : id))
+  const perturbations = baseline.perturbations().flatMap((one) => (showsOldSpec(one) ? [] : one.id))
   if (perturbations.length === 0)
     throw new Error('no perturbation applies: the controller did not react to the scenario')
   return {

@@ -30,8 +30,6 @@ export type Perturbation = {
   readonly step: number
   /** The reference run suggests that this fault can do lasting harm, so it is tried early. */
   readonly isDangerous?: boolean
-  /** For `stale`. Such a run is judged only by its deletions, so it has no other faults. */
-  readonly isCustomOnly?: boolean
 } & (
   | {
       readonly kind: WriteFaultKind
@@ -44,6 +42,7 @@ export type Perturbation = {
   | {
       readonly kind: 'stale'
       readonly viewStep: number
+      readonly isCustomOnly: boolean
       readonly deletion?: { readonly resource: string; readonly nth: number }
     }
 )
@@ -169,7 +168,7 @@ export function planRuns(
   const rankOf = (one: Perturbation): number => runOrder.indexOf(one.kind) - (isDeletion(one) ? 0.5 : 0)
   for (const one of perturbations.toSorted((a, b) => rankOf(a) - rankOf(b))) {
     const name =
-      one.kind === 'skip' || one.isCustomOnly ? one.id : isDeletion(one) ? 'stale deletion' : groupOf(one)
+      one.kind === 'skip' || showsOldSpec(one) ? one.id : isDeletion(one) ? 'stale deletion' : groupOf(one)
     groups.set(name, [...(groups.get(name) ?? []), one])
   }
   const singles = [...groups.values()]
@@ -203,6 +202,11 @@ export function divide(batch: readonly Perturbation[], count: number): readonly 
     return Math.floor((count * (before.length + own.length / 2)) / batch.length)
   }
   return [...new Set(batch.map(partOf))].map((part) => batch.filter((one) => partOf(one) === part))
+}
+
+/** Only the view of custom resources is old. Such a run is judged by its deletions, and has no other fault. */
+export function showsOldSpec(one: Perturbation): boolean {
+  return one.kind === 'stale' && one.isCustomOnly
 }
 
 export function groupOf(one: Perturbation): string {

@@ -268,7 +268,7 @@ export class Trial {
     )
     const watched = proxy.watches.watchedResources
     controller.restart()
-    this.#armed.set(perturbation, proxy.makeStale(String(revision), perturbation.isCustomOnly === true))
+    this.#armed.set(perturbation, proxy.makeStale(String(revision), perturbation.isCustomOnly))
     this.#monitor.markActive()
     await this.#awaitWatches(watched)
     await this.#hold([perturbation])
