@@ -2,31 +2,44 @@
  * `skedia replay`: replays a saved run step by step, or checks a history file. See `docs/guides/checking.md`.
  */
 
+import { Option } from 'commander'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { absolute } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { RunDirectoryError, readRun, stepsText } from '../../harness/report/index.ts'
+import {
+  historyPathOf,
+  keySources,
+  RunDirectoryError,
+  readRun,
+  stepsText,
+} from '../../harness/report/index.ts'
 import { changeOfVerdict, replayRun } from '../../harness/sim/run/replay.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { installFatalHandlers } from '../../lib/platform/node/platform.ts'
 import { codeOf } from '../../lib/platform/assert.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
-import { checkHistoryFile, modelNames } from '../faults/history-check.ts'
+import { checkHistoryFile, type HistoryFlags } from '../faults/history-check.ts'
+import { modelNames } from '../faults/history-models.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
 import type { Subcommand } from '../subcommand.ts'
 
-interface ReplayFlags {
+interface ReplayFlags extends Omit<HistoryFlags, 'model'> {
   readonly model?: string
-  readonly runs: string
   readonly operations?: boolean
-  readonly json?: boolean
 }
 
 export const replay: Subcommand = {
   define: (command, choose) => {
     command
-      .argument('[path]', 'a saved run, or a history file in EDN or JSON lines', 'runs/latest')
+      .argument('[path]', 'a saved run, a history file, or the directory of a Jepsen run', 'runs/latest')
       .option('--model <name>', `for a history file: the path of a module, or one of ${modelNames}`)
+      .option('--initial <value>', 'the initial value of the registers or counters, in EDN or JSON')
+      .addOption(
+        new Option('--keys <source>', 'where a history file has its keys, if that is ambiguous').choices(
+          keySources,
+        ),
+      )
+      .option('--ignore <fields>', 'fields of a history file that do not matter, separated by commas')
       .option('--runs <path>', 'directory for the report of a history file', 'runs')
       .option('--operations', 'show every operation, not only those that conflict')
       .option('--json', 'print the result as JSON')
@@ -40,6 +53,8 @@ async function runReplay(shell: Shell, path: string, flags: ReplayFlags): Promis
   const files = createNodeFiles()
   const { model } = flags
   if (model !== undefined) return checkHistoryFile(shell, path, { ...flags, model })
+  if ((flags.initial ?? flags.keys ?? flags.ignore) !== undefined)
+    throw new CliError({ code: 'E_USAGE', message: '--initial, --keys and --ignore need --model' })
   try {
     const kept = readRun(files, path)
     const { run, note } = await replayRun(kept, { onStart: installFatalHandlers })
@@ -53,7 +68,10 @@ async function runReplay(shell: Shell, path: string, flags: ReplayFlags): Promis
     return exitCode
   } catch (cause) {
     if (!(cause instanceof RunDirectoryError)) throw cause
-    const isFile = codeOf(cause.cause) === 'ENOTDIR' && files.exists(path)
+    const isFile =
+      codeOf(cause.cause) === 'ENOTDIR'
+        ? files.exists(path)
+        : !files.exists(`${path}/operations.jsonl`) && historyPathOf(files, path) !== path
     const fixes = isFile
       ? [
           {

@@ -1,75 +1,142 @@
 /** `skedia replay FILE --model NAME`: checks a history that another program has saved. */
 import { absolute } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { CliError } from '../../lib/component/cli-error.ts'
+import { CliError, type Fix } from '../../lib/component/cli-error.ts'
 import {
+  adviceOnWorkload,
   type AnyModel,
-  models,
-  readHistoryFile,
-  runOfHistory,
+  type Fields,
+  type HistoryFile,
+  historyPathOf,
+  isFromCatalog,
+  type KeySource,
+  loadHistory,
+  notesOnFile,
+  runOfFile,
   withTerminalProgress,
+  withUnusedValues,
   writeRun,
 } from '../../harness/report/index.ts'
-import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import { FilesError } from '../../lib/platform/files.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
-import { fileUrl } from '../output/file-url.ts'
+import { loadModel, modelsFor } from './history-models.ts'
 import { concludeRun } from './run-outcome.ts'
 
 export interface HistoryFlags {
   readonly model: string
+  readonly initial?: string | undefined
+  readonly keys?: KeySource | undefined
+  readonly ignore?: string | undefined
   readonly runs: string
   readonly json?: boolean
 }
 
-const catalog = new Map<string, () => AnyModel>(
-  Object.entries(models).map(([name, create]) => [name.replace(/[A-Z]/g, '-$&').toLowerCase(), create]),
-)
+/** A workload shows itself in its first records. */
+const sampleMax = 1000
 
-export const modelNames = [...catalog.keys()].join(', ')
-
-export async function checkHistoryFile(shell: Shell, path: string, flags: HistoryFlags): Promise<number> {
-  const { files, clock, processes } = createNodePlatform({ component: 'replay', logLevel: 'silent' })
+export async function checkHistoryFile(shell: Shell, given: string, flags: HistoryFlags): Promise<number> {
+  const path = historyPathOf(createNodeFiles(), given)
+  const sample: Fields[] = []
+  const onRecord = (record: Fields): void => {
+    if (sample.length < sampleMax && record['process'] !== 'nemesis') sample.push(record)
+  }
+  let file: HistoryFile | undefined
   try {
-    const history = readHistoryFile(files, path)
-    // A run saves even single reads and writes as transactions.
-    const hasTransactions = Object(history[0]?.input).type === 'txn'
-    const name = flags.model === 'register' && hasTransactions ? 'multi-register' : flags.model
-    const options = await loadModel(shell, name)
-    const title = `${path}, by the model ${name}`
-    if (!flags.json) shell.stdout.write(`   ${title}\n`)
-    const run = {
-      ...withTerminalProgress((onProgress) => runOfHistory(history, { ...options, onProgress })),
-      title,
-      command: `skedia replay ${quoted(path)} --model ${quoted(name)}`,
-    }
-    if (run.verdict.result === 'unknown' && history.length > 0)
-      shell.stderr.write(
-        ' ! to raise a limit, pass --model a module that also exports limits = { stepsMax, memoryBytes }\n',
-      )
-    const directory = `history-${formatTime(clock.wallMs()).replace(/[-:]/g, '')}-${processes.pid}`
-    return concludeRun(shell, run, {
-      json: flags.json,
-      keep: () => writeRun(files, absolute(shell, flags.runs), directory, run),
-    })
+    file = loadHistory(path, { keys: flags.keys, onRecord })
+    return await checkFile(shell, path, file, flags)
   } catch (cause) {
-    if (!(cause instanceof RangeError || cause instanceof FilesError)) throw cause
-    throw new CliError({ code: 'E_USAGE', message: `cannot check ${path}`, found: cause.message, cause })
+    if (!(cause instanceof RangeError || cause instanceof FilesError || cause instanceof CliError))
+      throw cause
+    const advice = adviceOnWorkload(sample)
+    if (cause instanceof CliError && !advice) throw cause
+    const others = advice || !file ? [] : modelsFor(file)
+    const fixes = (others.includes(flags.model) ? [] : others).map((model) => ({
+      command: commandOf(path, { ...flags, model, initial: undefined }),
+      why: 'this model has these operations',
+    }))
+    const found = cause instanceof CliError ? cause.found : cause.message
+    throw refusal(path, advice ? `${advice}\n  ${found}` : found, fixes, cause)
   }
 }
 
-/** A module exports its model as `default` or `model`, or as `init` and `step`, and may export `limits`. */
-async function loadModel(shell: Shell, name: string): Promise<{ readonly model: AnyModel }> {
-  const create = catalog.get(name)
-  if (create) return { model: create() }
-  if (!/[./]/.test(name))
-    throw new RangeError(`there is no model "${name}"; name a module, or one of ${modelNames}`)
-  try {
-    const exported = await import(fileUrl(absolute(shell, name)))
-    return { ...exported.limits, model: exported.model ?? exported.default ?? exported }
-  } catch (cause) {
-    throw new RangeError(`cannot load the model ${name}: ${messageOf(cause)}`, { cause })
+async function checkFile(
+  shell: Shell,
+  path: string,
+  read: HistoryFile,
+  flags: HistoryFlags,
+): Promise<number> {
+  const { files, clock, processes } = createNodePlatform({ component: 'replay', logLevel: 'silent' })
+  // A run saves even single reads and writes as transactions.
+  const hasTransactions = Object(read.operations[0]?.input).type === 'txn'
+  const name = flags.model === 'register' && hasTransactions ? 'multi-register' : flags.model
+  const options = await loadModel(shell, name, flags.initial)
+  const file = isFromCatalog(options.model) ? withUnusedValues(read, options.model.inputFields) : read
+  refuseDoubts(path, file, flags, options.model)
+  const title = `${path}, by the model ${name}`
+  const notes = notesOnFile(file, name, options.model)
+  if (!flags.json) shell.stdout.write([title, ...notes].map((line) => `   ${line}\n`).join(''))
+  if (file.ambiguity) shell.stderr.write(` ! ${file.ambiguity}; the model gets the values as they are\n`)
+  const checked = withTerminalProgress((onProgress) => runOfFile(file, { ...options, onProgress }))
+  const run = {
+    ...checked.run,
+    title,
+    command: commandOf(path, { ...flags, model: name }),
+    guarantee: name === 'list-append' ? 'strictly serializable' : undefined,
+    notes,
   }
+  if (
+    run.verdict.result === 'unknown' &&
+    file.operations.some(({ returnMs }) => typeof returnMs === 'number')
+  )
+    shell.stderr.write(
+      ' ! to raise a limit, pass --model a module that also exports limits = { stepsMax, memoryBytes }\n',
+    )
+  const directory = `history-${formatTime(clock.wallMs()).replace(/[-:]/g, '')}-${processes.pid}`
+  return concludeRun(shell, flags.json ? { ...run, verdict: checked.verdict } : { ...run, notes: [] }, {
+    json: flags.json,
+    keep: () => writeRun(files, absolute(shell, flags.runs), directory, run),
+  })
+}
+
+/** A model of the user's own may understand what a built-in model would misread. @throws CliError */
+function refuseDoubts(path: string, file: HistoryFile, flags: HistoryFlags, model: AnyModel): void {
+  if (!isFromCatalog(model)) return
+  const fix = (change: Partial<HistoryFlags>, why: string): Fix => ({
+    command: commandOf(path, { ...flags, ...change }),
+    why,
+  })
+  if (file.ambiguity)
+    throw refusal(path, file.ambiguity, [
+      fix({ keys: 'pairs' }, 'each value begins with its key'),
+      file.keySource === 'field'
+        ? fix({ keys: 'field' }, 'the operations without the field key share one object')
+        : fix({ keys: 'none' }, 'all operations act on one object'),
+    ])
+  const ignored = flags.ignore?.split(',') ?? []
+  const doubtful = [...file.unusedFields].filter(
+    ([name, { suspicion }]) => suspicion && !ignored.includes(name),
+  )
+  if (doubtful.length === 0) return
+  const found = doubtful.map(
+    ([name, { line, suspicion }]) =>
+      `line ${line}: the field "${name}" may hold ${suspicion}, but the model does not use it`,
+  )
+  const ignore = [...ignored, ...doubtful.map(([name]) => name)].join()
+  throw refusal(path, found.join('; '), [
+    fix({ ignore }, 'if that does not change the meaning of an operation'),
+  ])
+}
+
+function commandOf(path: string, { model, initial, keys, ignore }: HistoryFlags): string {
+  const options = Object.entries({ model, initial, keys, ignore }).flatMap(([name, value]) =>
+    value === undefined ? [] : `--${name} ${quoted(value)}`,
+  )
+  return `skedia replay ${quoted(path)} ${options.join(' ')}`
+}
+
+function refusal(path: string, found: string | undefined, fixes: readonly Fix[], cause?: unknown): CliError {
+  return new CliError({ code: 'E_USAGE', message: `cannot check ${path}`, found, fixes, cause })
 }

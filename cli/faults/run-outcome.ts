@@ -32,6 +32,7 @@ export function concludeRun(
       faults: strikes,
       warnings: run.misses?.map(({ message }) => message) ?? [],
       untested: run.untested ?? [],
+      notes: run.notes,
       command,
       folder: directory ?? null,
     }

@@ -1,7 +1,7 @@
 /** Runs all checkers on one history. A history that exercised too little is inconclusive. */
 import { hasWritten, type History, isOk, type ReadMode } from '../history/history.ts'
 import { fromTransaction } from '../history/register-history.ts'
-import { checkAgainstModel, verdictOfModel } from './check-model.ts'
+import { checkAgainstModel, shown, verdictOfModel } from './check-model.ts'
 import { checkLeases } from './leases.ts'
 import { checkLinearizable } from './linearizable.ts'
 import { checkListAppend } from './list-append.ts'
@@ -45,7 +45,7 @@ export function checkHistory(
   if (model === 'set') return checkLostWrites(history.operations)
   if (model === 'registers') {
     const recorded = history.operations.map(fromTransaction)
-    return verdictOfModel(checkAgainstModel(recorded, register()), recorded)
+    return verdictOfModel(shown(checkAgainstModel(recorded, register())), recorded)
   }
   const log = storeLogOf(history)
   const { operations, stalls } = history
@@ -67,7 +67,8 @@ export function checkHistory(
 }
 
 /**
- * For a workload that is still running. Requests in flight count as unknown, so no later event undoes a yes.
+ * For a workload that is still running. Requests in flight count as unknown, so no later event can undo a
+ * violation.
  */
 export function showsViolation(history: History, reads: ReadMode | undefined): boolean {
   const log = storeLogOf(history)

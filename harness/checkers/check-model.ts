@@ -1,6 +1,6 @@
 /**
  * Checks a user's history against a model. Each key goes to the model's own procedure, and to the search if
- * that does not decide it. An order is verified before it counts, and a violation is reduced to a conflict.
+ * the procedure does not decide the key. An order is verified before it counts, and a violation is reduced to a conflict.
  */
 import { AssertionFailed, assert, defined, messageOf } from '../../lib/platform/assert.ts'
 import {
@@ -8,31 +8,40 @@ import {
   invalidOperation,
   isAbsent,
   isCompleted,
+  linesOf,
   type ModelOperation,
   problemOfOperation,
   type Timed,
 } from '../history/model-operation.ts'
 import { valueKey } from '../history/values.ts'
 import { Budget, type BudgetOptions, inTurns, LimitReached, type Task } from './engine/budget.ts'
-import { findOrder } from './engine/search.ts'
+import { findOrder, type SearchResult } from './engine/search.ts'
 import { flawOf } from './engine/verify.ts'
 import { type Explanation, explain, type Refutation } from './explanation.ts'
 import { ModelSpace } from './model-space.ts'
-import type { AnyModel, CatalogModel } from './models/model.ts'
+import type { AnyModel, CatalogModel, Conflict } from './models/model.ts'
 import { addTo } from './sorted.ts'
 import { orderShownMax, type Verdict, verdictOf } from './verdict.ts'
+import { findLocalConflict } from './windows.ts'
 
 export type ModelVerdict =
   | { readonly result: 'held' }
   | ({ readonly result: 'violated' } & Explanation)
   | { readonly result: 'unknown'; readonly doubt: string }
 
+/** A verdict for a report, which also shows the longest valid order. */
+export type ShownVerdict =
+  | Exclude<ModelVerdict, Explanation>
+  | ({ readonly result: 'violated' } & ReturnType<Explanation['withOrder']>)
+
 type History = readonly ModelOperation<unknown, unknown>[]
 
-/** What a model's procedure costs for each operation. It takes O(n log n) time, and cannot be interrupted. */
+/** What a model's procedure costs for each operation. A procedure takes O(n log n) time, and cannot be interrupted. */
 const decisionCost = { steps: 20, bytes: 200 }
 /** Smaller groups are decided in their first turn. */
 const largeGroupMin = 500
+/** Most searches end sooner, and need no help from `windows.ts`. */
+const stepsAlonePerOperation = 200
 
 /** @throws RangeError for an invalid history, model or limit, and for an error that the model throws */
 export function checkAgainstModel(
@@ -64,9 +73,7 @@ function check(history: History, model: AnyModel, budget: Budget): ModelVerdict 
     if (found instanceof LimitReached) {
       const { key } = history[operations[0]?.id ?? 0] ?? {}
       const subject = groups.length > 1 && !isAbsent(key) ? `the key ${key}` : 'the history'
-      const hooks = isFromCatalog(model) ? [] : ['stateKey', 'isReadOnly'].filter((name) => !(name in model))
-      const advice = hooks.length > 0 ? `, give the model ${hooks.join(' and ')}` : ', use each value once'
-      doubt ??= `checking ${subject} needs more than ${found.message}; raise that limit${advice}, or record fewer concurrent operations for each key`
+      doubt ??= `checking ${subject} needs more than ${found.message}; raise that limit${adviceOn(operations, model, budget)}`
     } else if (found === 'verified') verifiedCount += 1
     else return { result: 'violated', ...explain(found, { model, operations }, budget) }
   }
@@ -75,34 +82,63 @@ function check(history: History, model: AnyModel, budget: Budget): ModelVerdict 
   return { result: 'held' }
 }
 
-export function verdictOfModel(found: ModelVerdict, history: History): Verdict {
+function adviceOn({ length }: readonly Exchange[], model: AnyModel, budget: Budget): string {
+  if (length * decisionCost.bytes > budget.memoryBytes)
+    return ` to ${length * decisionCost.bytes} or more, which its ${length} operations need in any order`
+  const hooks = isFromCatalog(model) ? [] : ['stateKey', 'isReadOnly'].filter((name) => !(name in model))
+  const change = hooks.length > 0 ? `give the model ${hooks.join(' and ')}` : 'use each value once'
+  return `, ${change}, or record fewer concurrent operations for each key`
+}
+
+export function shown(found: ModelVerdict): ShownVerdict {
+  return found.result === 'violated' ? { result: 'violated', ...found.withOrder() } : found
+}
+
+export function verdictOfModel(found: ShownVerdict, history: History): Verdict {
   if (found.result !== 'violated') return verdictOf([], found.result === 'unknown' ? [found.doubt] : [])
   const { ids, isConflict } = found
   const operations = ids.slice(-orderShownMax)
-  const { returnMs = 0, line } = defined(history[ids.at(-1) ?? -1], 'the last conflicting operation')
+  const last = defined(history[ids.at(-1) ?? -1], 'the last conflicting operation')
   const notes = [
-    line !== undefined && `line ${line}`,
+    linesOf(last),
     ids.length > operations.length && `${ids.length} operations conflict, and these are the last`,
     !isConflict && 'earlier operations may be involved',
   ].filter(Boolean)
   const message = notes.length > 0 ? `${found.message} (${notes.join('; ')})` : found.message
-  return verdictOf([{ checker: 'linearizable', message, atMs: returnMs, operations }])
+  return verdictOf([{ checker: 'linearizable', message, atMs: last.returnMs ?? 0, operations }])
 }
 
 export function isFromCatalog(model: AnyModel): model is CatalogModel<unknown, unknown, unknown> {
   return 'inputFields' in Object(model)
 }
 
+/** Whether the model understands the operation. */
+export function isAccepted(operation: History[number], model: AnyModel): boolean {
+  return typeof parseOperation(operation, 0, model) !== 'string'
+}
+
 function exchangeOf(operation: History[number], id: number, model: AnyModel): Exchange {
+  const parsed = parseOperation(operation, id, model)
+  if (typeof parsed === 'string') throw invalidOperation(operation, id, parsed)
+  return parsed
+}
+
+/** A string completes the sentence "operation 3 …". */
+function parseOperation(operation: History[number], id: number, model: AnyModel): Exchange | string {
   const malformed = problemOfOperation(operation)
-  if (malformed) throw invalidOperation(operation, id, malformed)
-  const { input, callMs, returnMs } = operation
+  if (malformed) return malformed
+  const { input, restatedInput, callMs, returnMs, index } = operation
   const output = isAbsent(returnMs) ? undefined : operation.output
-  const exchange = { id, callMs, returnMs: returnMs ?? Infinity, input, output }
-  const problem =
-    isFromCatalog(model) && (problemOfValues(exchange, model.inputFields) ?? model.problemOf?.(exchange))
-  if (problem) throw invalidOperation(operation, id, problem)
-  return exchange
+  const invoked = { id, callMs, returnMs: returnMs ?? Infinity, input, output, index }
+  if (!isFromCatalog(model)) return invoked
+  const exchange = isAbsent(restatedInput) ? invoked : { ...invoked, input: restatedInput }
+  return (
+    problemOfValues(exchange, model.inputFields) ??
+    model.problemOf?.(exchange) ??
+    // A counter refuses an add that completes with another number, which may be the new count.
+    (exchange === invoked ? undefined : model.problemOf?.(invoked)) ??
+    exchange
+  )
 }
 
 function problemOfValues(
@@ -165,8 +201,38 @@ function* checkGroup(
   const simplified = isFromCatalog(model) ? model.simplify?.(operations, budget) : undefined
   const problem = simplified ?? { model, operations }
   const space = 'model' in problem ? new ModelSpace(problem, budget) : problem
-  const search = yield* findOrder(space, budget)
+  const searching = findOrder(space, budget)
+  const search = yield* isFromCatalog(model) && model.stateAfter
+    ? withWindows(searching, findLocalConflict(model, operations, budget), operations.length, budget)
+    : searching
+  if ('conflict' in search) return search
   return search.stuck ? { space, search } : verified(space.orderOf(search.order))
+}
+
+/** A long search shares its steps with the windows, and waits for them before it would run out of memory. */
+function* withWindows(
+  search: Task<SearchResult>,
+  windows: Task<Conflict | undefined>,
+  operationCount: number,
+  budget: Budget,
+): Task<SearchResult | Conflict> {
+  let lead = -operationCount * stepsAlonePerOperation
+  let searchBytes = 0
+  for (;;) {
+    const before = budget.steps
+    if (lead > 0 || searchBytes > budget.memoryBytes / 2) {
+      const turn = windows.next()
+      if (turn.done) return turn.value ?? (yield* search)
+      if (turn.value > budget.memoryBytes / 2) return yield* search
+      lead -= budget.steps - before
+    } else {
+      const turn = search.next()
+      if (turn.done) return turn.value
+      searchBytes = turn.value
+      lead += budget.steps - before
+    }
+    yield searchBytes
+  }
 }
 
 function verify(

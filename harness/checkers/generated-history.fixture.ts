@@ -67,6 +67,24 @@ export const subjects = {
       return [{ type: 'txn', value }, perform]
     }
   },
+  listAppend: ({ random, fresh }): Subject => {
+    const held = new Map<number, readonly number[]>()
+    return () => {
+      const value = Array.from({ length: 1 + random.int(3) }, () =>
+        random.int(2) === 0
+          ? (['r', random.int(2), null] as const)
+          : (['append', random.int(2), fresh()] as const),
+      )
+      const perform = () =>
+        value.map((step) => {
+          const [kind, key, element] = step
+          if (kind === 'r') return [kind, key, held.get(key) ?? null]
+          held.set(key, [...(held.get(key) ?? []), element])
+          return step
+        })
+      return [{ type: 'txn', value }, perform]
+    }
+  },
   keyValue: ({ random, fresh }): Subject => {
     let held = ''
     return () => {
@@ -89,6 +107,14 @@ export const subjects = {
       const [type, value] = [pick(random, ['read', 'add', 'increment']), random.int(4) - 1]
       if (type === 'add') return [{ type, value }, () => void (held += value)]
       return [{ type }, () => (type === 'read' ? held : ++held)]
+    }
+  },
+  'counter that grows': ({ random }): Subject => {
+    let held = 0
+    return () => {
+      const [type, value] = [pick(random, ['read', 'add', 'increment', 'increment']), 1 + random.int(3)]
+      if (type === 'add') return [{ type, value }, () => void (held += value)]
+      return [{ type }, () => (type === 'read' ? held || null : ++held)]
     }
   },
   mutex: ({ random }): Subject => {

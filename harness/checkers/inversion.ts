@@ -1,10 +1,10 @@
-/** Finds two operations whose revisions contradict real time. No conflict has fewer. */
+/** Finds two operations whose revisions contradict real time. No conflict has fewer operations. */
 import { describeEntries } from '../history/describe.ts'
 import { branchOf, covers, hasWritten, type Keys, type OkOperation } from '../history/history.ts'
 import { partsOf } from './partition.ts'
 import { orderShownMax, type Violation } from './verdict.ts'
 
-/** Of this many inversions, the first that is a missed write is reported, because it is the clearest. */
+/** A missed write is the clearest inversion, so this many inversions are searched for one. */
 const candidatesMax = 50
 
 /**

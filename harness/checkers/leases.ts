@@ -1,6 +1,6 @@
 /**
  * Checks that a lease lasts for its TTL unless it is revoked, that its keys are deleted in one revision, and
- * that it never reappears. Expiry is a liveness property: the workload waits for it and otherwise records a
+ * that it never reappears. Expiry is a liveness property: the workload waits for expiry and otherwise records a
  * stall.
  */
 import { branchOf, type History, hasWritten, isOk, type Operation } from '../history/history.ts'
@@ -11,7 +11,7 @@ import { leaseEndedBy } from './witness.ts'
 
 interface Lease {
   readonly grant: Operation
-  /** It cannot have expired before this. */
+  /** The lease cannot have expired before this time. */
   readonly safeUntilMs: number
   readonly revokes: Operation[]
 }

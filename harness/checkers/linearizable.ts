@@ -49,7 +49,7 @@ export function checkLinearizable(
   )
 }
 
-/** A run has no option for its limits, so they grow with its length. */
+/** A run has no option for the limits of the search, so the limits grow with the history. */
 export function limitsFor({ length }: readonly Operation[]): SearchLimits {
   return {
     stepsMax: defaultLimits.stepsMax + 1000 * length,

@@ -1,5 +1,5 @@
 /**
- * Finds dependency cycles among transactions on append-only lists. A list reveals the order of its appends,
+ * Finds dependency cycles among the store's transactions on append-only lists. A list reveals the order of its appends,
  * so the values alone determine the dependencies. Revisions and watches are not used.
  *
  * Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", VLDB
@@ -7,8 +7,8 @@
  */
 import { branchOf, isOk, type Operation } from '../history/history.ts'
 import { listKeys } from '../history/traffic.ts'
-import { type Edge, findCycle } from './cycle.ts'
-import { addTo, countBefore } from './sorted.ts'
+import { addRealTime, type Graph, sortOrFindCycle } from './dependency-graph.ts'
+import { addTo } from './sorted.ts'
 import type { Violation } from './verdict.ts'
 
 /** A list of comma-separated elements that an operation read or successfully wrote. */
@@ -18,13 +18,12 @@ interface ListObservation {
   readonly isRead: boolean
 }
 
-/** An operation, or the moment at which one returned. */
-type Vertex = Operation | number
-type Graph = Map<Vertex, Edge<Vertex>[]>
+/** A number is the moment at which an operation returned. */
+type Dependencies = Graph<Operation | number>
 
 export function* checkListAppend(operations: readonly Operation[]): Generator<Violation> {
   const writers = writersOf(operations)
-  const graph: Graph = new Map()
+  const graph: Dependencies = new Map()
   for (const [key, sightings] of sightingsOf(operations)) {
     const longest = sightings.reduce((a, b) => (b.value.length > a.value.length ? b : a))
     const elements = elementsOf(longest.value)
@@ -42,8 +41,14 @@ export function* checkListAppend(operations: readonly Operation[]): Generator<Vi
       )
     else addDependencies(graph, order, sightings)
   }
-  addRealTime(graph)
-  const cycle = findCycle(graph)?.flatMap(({ to, label }) => (typeof to === 'number' ? [] : [{ to, label }]))
+  addRealTime(
+    graph,
+    [...graph.keys()].filter((vertex) => typeof vertex !== 'number'),
+    isOk,
+  )
+  const cycle = sortOrFindCycle(graph).cycle?.flatMap(({ to, label }) =>
+    typeof to === 'number' ? [] : [{ to, label }],
+  )
   if (!cycle) return
   const path = cycle.map(({ to, label }) => `${label} #${to.id}`).join(', which ')
   yield violation(
@@ -91,7 +96,7 @@ function sightingsOf(operations: readonly Operation[]): ReadonlyMap<string, read
 
 /** `order` holds the writers of one list's elements. */
 function addDependencies(
-  graph: Graph,
+  graph: Dependencies,
   order: readonly Operation[],
   sightings: readonly ListObservation[],
 ): void {
@@ -106,20 +111,5 @@ function addDependencies(
     const { length } = elementsOf(value)
     link(order[length - 1], 'was read by', operation)
     link(operation, 'missed the append of', order[length])
-  }
-}
-
-/** Encodes real-time order as a chain of return times, which avoids a quadratic number of edges. */
-function addRealTime(graph: Graph): void {
-  const label = 'returned before the call of'
-  const operations = [...graph.keys()].filter((vertex) => typeof vertex !== 'number')
-  const returned = operations.filter(isOk).sort((a, b) => a.returnMs - b.returnMs)
-  returned.forEach((operation, moment) => {
-    addTo(graph, operation, { to: moment, label })
-    addTo(graph, moment, { to: moment + 1, label })
-  })
-  for (const operation of operations) {
-    const moments = countBefore(returned, ({ returnMs }) => returnMs < operation.callMs)
-    if (moments > 0) addTo(graph, moments - 1, { to: operation, label })
   }
 }

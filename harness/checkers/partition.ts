@@ -59,8 +59,8 @@ export function partitionsOf(operations: readonly Operation[]): readonly Partiti
 }
 
 /**
- * The complete lists that cover the keys of several leases. Each lease is a choice for the search, so joining
- * them would make it exponential. Every group checks its share of such a list; only `witness.ts` checks that
+ * The complete lists that cover the keys of several leases. The end of each lease is a choice for the search,
+ * so one group with all of them would take exponential time. Every group checks its share of such a list; only `witness.ts` checks that
  * the shares are of one moment.
  */
 function listsOfLeases(operations: readonly Transacted[]): readonly Transacted[] {
@@ -80,8 +80,8 @@ function shareOf(list: Transacted, keys: readonly string[]): readonly Transacted
 }
 
 /**
- * A lease can end at any time after its first use, once, and takes its keys with it. That is a write with an
- * unknown outcome. `leases.ts` checks its timing.
+ * A lease can end at any time after its first use, once, and takes its keys with it. The search treats this
+ * end as a write with an unknown outcome. `leases.ts` checks its timing.
  */
 function expiriesIn(group: readonly Transacted[]): readonly Transacted[] {
   const uses = new Map<string, { readonly operation: Transacted; readonly key: string }[]>()
@@ -143,7 +143,7 @@ export class KeyGroups {
 
 /**
  * An unknown write that was never observed matters only if it made a guard fail, or attached another write's
- * key to a lease. If that is impossible, it cannot affect the verdict and is dropped.
+ * key to a lease. A write that can have done neither cannot affect the verdict, and is dropped.
  */
 function possibleWritesOf(group: readonly Transacted[]): Pick<Partition, 'possible' | 'isAmbiguous'> {
   const unknown = group

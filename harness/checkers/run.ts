@@ -3,7 +3,7 @@ import type { CheckOptions } from './check-history.ts'
 import { mergeVerdicts, type Verdict, verdictOf } from './verdict.ts'
 import type { Injection } from '../../lib/faults/fault.ts'
 import type { Miss } from '../../lib/faults/misses.ts'
-import type { Call, EventRecord, Linearization } from '../../lib/trace/trace.ts'
+import type { Call, EventRecord, FaultSpan, Linearization } from '../../lib/trace/trace.ts'
 import type { Coverage } from './coverage.ts'
 import type { History } from '../history/history.ts'
 
@@ -43,7 +43,7 @@ export interface Run {
   readonly checkOptions: CheckOptions
   /** Set for a check of the Kubernetes API, whose requests are not in `history`. */
   readonly requests?: RequestCounts
-  /** Saved runs have this field name. */
+  /** The faults that were injected. Saved runs have this field name. */
   readonly strikes: readonly Injection[]
   /** The faults that hit nothing, and the fields of the scenario that have no effect. */
   readonly misses?: readonly Miss[]
@@ -59,19 +59,27 @@ export interface Run {
   readonly endMs?: number
   /** Operations that are shown, and that no checker of the store reads. Their ids follow the history's. */
   readonly calls?: readonly Call[]
+  /** How many operations of a long history file are left out of `calls`. */
+  readonly omittedCalls?: Readonly<Record<Call['outcome'], number>>
+  /** The faults that a history file has recorded. */
+  readonly nemesis?: readonly FaultSpan[]
+  /** How a history file was understood, in sentences. */
+  readonly notes?: readonly string[]
+  /** What holds if no violation is found, unless that is linearizability. */
+  readonly guarantee?: string | undefined
   /** For a user's own model, which cannot be saved. */
   readonly linearization?: Linearization
   /** The verdict on an application also says what was tested. */
   readonly verdict: Verdict & { readonly coverage?: Coverage }
-  /** Where a `recorder` has saved the run, because it did not hold. */
+  /** Where a `recorder` has saved the run, because the run did not hold. */
   readonly directory?: string | undefined
   /** The last lines that the processes logged. */
   readonly log: readonly string[]
 }
 
 /**
- * Puts a user's checked history among the faults and processes of the run in which it was recorded. Its
- * operations take the place of the run's own, and a violation of either one counts.
+ * Puts a user's checked history among the faults and processes of the run in which it was recorded. The
+ * history's operations take the place of the run's own, and a violation in either counts.
  */
 export function withinRun(checked: Run, run: Run): Run {
   const { title, command, strikes, misses, samples, record, endMs, log, verdict } = run

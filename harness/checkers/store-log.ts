@@ -9,7 +9,7 @@ import { addTo, countBefore, keysIn } from './sorted.ts'
 export interface Commit {
   readonly revision: number
   readonly changes: readonly Change[]
-  /** When a watch first delivered it. */
+  /** When a watch first delivered the commit. */
   readonly seenMs: number
 }
 

@@ -15,7 +15,7 @@ interface Contents {
 
 interface Snapshot {
   readonly contents: Contents
-  /** With revisions, the store's is at least this. */
+  /** If the responses have revisions, a lower bound of the store's revision. */
   readonly revision: number
   /** How many operations of the prescribed sequence have been applied. */
   readonly position: number
@@ -131,7 +131,8 @@ export class StoreSpace implements Space {
   }
 
   /**
-   * Undefined if the operation would take the next one's revision, or skip that of an observed unknown write.
+   * Undefined if the operation would take the revision of the next operation, or would skip the revision of
+   * an unknown write that was observed.
    */
   #revisionAfter({ revision, position }: Snapshot, index: number): number | undefined {
     const nextSeen =

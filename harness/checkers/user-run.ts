@@ -2,14 +2,14 @@
 import { trusted } from '../../lib/api/meta/json.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
-import { callOf, type ModelOperation } from '../history/model-operation.ts'
+import { callOf, type ModelOperation, nameOf } from '../history/model-operation.ts'
 import { asTransaction, parseRegisterOperation, type RegisterHistory } from '../history/register-history.ts'
 import type { Run } from './run.ts'
-import { checkAgainstModel, isFromCatalog, type ModelVerdict, verdictOfModel } from './check-model.ts'
+import { checkAgainstModel, isFromCatalog, type ModelVerdict, shown, verdictOfModel } from './check-model.ts'
 import type { BudgetOptions } from './engine/budget.ts'
 import type { AnyModel } from './models/model.ts'
 import { register } from './models/register.ts'
-import { orderShownMax, type Verdict } from './verdict.ts'
+import { orderShownMax, type Verdict, verdictOf } from './verdict.ts'
 
 export interface HistoryOptions extends BudgetOptions {
   /** Without one, the operations are those of registers. */
@@ -22,20 +22,38 @@ type UserHistory = readonly (RegisterHistory[number] | Operations[number])[]
 /** @throws RangeError for an invalid history or model */
 export function runOfHistory(history: UserHistory, options: HistoryOptions = {}): Run {
   const { model } = options
-  const { operations, found } = check(history, options)
+  const { operations, found: checked } = checkUserHistory(history, options)
+  const found = shown(checked)
+  const run = blankRun(model ? 'own' : 'registers')
   const transactions = model ? [] : operations.map((each, id) => asTransaction(trusted(each), id))
   return {
+    ...run,
+    history: { ...run.history, operations: transactions },
+    ...(model && {
+      calls: operations.map((each) => ({ ...callOf(each), isWrite: isWriteOf(each.input, model) })),
+    }),
+    ...(found.result === 'violated' && { linearization: found.linearization }),
+    verdict: verdictOfModel(found, operations),
+  }
+}
+
+/** A user's history has no processes, faults or logs. */
+export function blankRun(model: 'own' | 'registers'): Run {
+  return {
     title: 'a recorded history',
-    command: `linearizable(history${model ? ', model' : ''})`,
-    history: { operations: transactions, watches: [], startRevision: 0, isShared: false, stalls: [] },
-    checkOptions: { model: model ? 'own' : 'registers' },
+    command: `linearizable(history${model === 'own' ? ', model' : ''})`,
+    history: { operations: [], watches: [], startRevision: 0, isShared: false, stalls: [] },
+    checkOptions: { model },
     strikes: [],
     samples: [],
     log: [],
-    ...(model && { calls: operations.map(callOf) }),
-    ...(found.result === 'violated' && { linearization: found.linearization() }),
-    verdict: verdictOfModel(found, operations),
+    verdict: verdictOf([]),
   }
+}
+
+/** Undefined if the model does not say. */
+export function isWriteOf(input: unknown, model: AnyModel): boolean | undefined {
+  return model.isReadOnly && !model.isReadOnly(input, undefined)
 }
 
 /** Much cheaper than a run, because it describes only the operations that it names. @throws RangeError */
@@ -43,7 +61,7 @@ export function findingsOfHistory(
   history: UserHistory,
   options: HistoryOptions,
 ): { readonly result: Verdict['result']; readonly findings: string } {
-  const { operations, found } = check(history, options)
+  const { operations, found } = checkUserHistory(history, options)
   if (found.result !== 'violated')
     return { result: found.result, findings: 'doubt' in found ? found.doubt : '' }
   const describe = (id: number): string => {
@@ -51,12 +69,13 @@ export function findingsOfHistory(
     const { text, callMs, returnMs } = callOf(operation)
     const round = (ms: number): number => Number(ms.toFixed(3))
     const time = returnMs === undefined ? `from ${round(callMs)}` : `${round(callMs)} to ${round(returnMs)}`
-    return `  #${id} ${`${operation.client ?? ''} ${text}`.trimStart()} (${time} ms)`
+    return `  ${nameOf(operation, id)} ${`${operation.client ?? ''} ${text}`.trimStart()} (${time} ms)`
   }
-  const [violation] = verdictOfModel(found, operations).violations
-  const lines = [violation?.message, ...(violation?.operations ?? []).map(describe)]
   // A model's procedure gives a reason. The search can only show how far it got.
-  const longest = found.hasReason ? undefined : found.linearization()
+  const blame = found.hasReason ? found : shown(found)
+  const [violation] = verdictOfModel(blame, operations).violations
+  const lines = [violation?.message, ...(violation?.operations ?? []).map(describe)]
+  const longest = 'linearization' in blame ? blame.linearization : undefined
   if (longest) {
     const { order, stuck, initialState } = longest
     const state = order.findLast(([, changed]) => changed !== undefined)?.[1] ?? initialState
@@ -71,7 +90,8 @@ export function findingsOfHistory(
   return { result: 'violated', findings: lines.join('\n') }
 }
 
-function check(
+/** @throws RangeError for an invalid history or model */
+export function checkUserHistory(
   history: UserHistory,
   { model, ...limits }: HistoryOptions,
 ): { readonly operations: Operations; readonly found: ModelVerdict } {

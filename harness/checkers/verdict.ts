@@ -1,14 +1,14 @@
 /** The result of a check. `unknown` is a third result and never counts as success. */
 
 export interface Violation {
-  /** The checker that found it. */
+  /** The checker that found the violation. */
   readonly checker: string
   readonly message: string
-  /** When it became visible, on the history's clock. */
+  /** When the violation became visible, on the history's clock. */
   readonly atMs: number
   /** The ids of the operations that contradict each other or the log. */
   readonly operations: readonly number[]
-  /** That of the error, if a task has thrown one. */
+  /** The stack of the error, if a task has thrown one. */
   readonly stack?: string
   /** From the search for a linearization: the ids with which the longest valid order ends. */
   readonly order?: readonly number[]

@@ -1,7 +1,7 @@
 /**
  * Checks a history against the store's own log. Every response carries a revision, so no search is needed:
  *
- * 1. Each response matches the model at that revision, and each acknowledged write is in the log at it.
+ * 1. Each response matches the model at that revision, and each acknowledged write is in the log there.
  * 2. The order of revisions agrees with real time.
  * 3. Every other commit is a lease expiry, or belongs to a distinct request of unknown outcome.
  *

@@ -2,20 +2,22 @@
  * Reads the records of a file of EDN (https://github.com/edn-format/edn) or JSON, each with its line.
  *
  * A checker must not guess. The `edn-data` package accepts unbalanced brackets and truncated files, and both
- * it and `JSON.parse` round 64-bit integers, which would make different values equal.
+ * that package and `JSON.parse` round long numbers, which would make different values equal.
  *
  * Keywords, symbols and characters become strings, and lists become arrays. A map becomes an object if all
  * its keys are strings. Tags are dropped, so a record such as `#jepsen.history.Op{…}` is a map.
  */
+import { numberOf, untagged } from './edn-scalars.ts'
 
 export type Syntax = 'edn' | 'json'
 
 const depthMax = 100
 const closers: Readonly<Record<string, string>> = { '[': ']', '(': ')', '{': '}' }
-const patterns = {
-  edn: { blank: /[\s,]*/y, word: /\\?[^\s,;"()[\]{}\\]+|\\\S/y },
-  json: { blank: /[\s,:]*/y, word: /[^\s,:"[\]{}]+/y },
-}
+const [blank, delimiter] = [1, 2]
+/** By character code. Any other character is part of a word. */
+const characterKinds = { edn: kindsOf(',', ';"()[]{}\\'), json: kindsOf('', ',:"[]{}') }
+/** By a hash. Names and keywords recur in every record, and sharing them saves much time and memory. */
+const recentStrings = Array.from({ length: 1024 }, () => '')
 const constants = new Map<string, unknown>(
   Object.entries({
     nil: null,
@@ -31,7 +33,10 @@ const constants = new Map<string, unknown>(
 export class EdnReader {
   readonly #text: string
   readonly #syntax: Syntax
+  readonly #kinds: Uint8Array
   #at = 0
+  /** Set while a collection is read in which `:a` and `"a"` must stay different. */
+  #keepsColons = false
   #line: number
   /** The first line break that `#line` does not count yet, or -1. */
   #breakAt: number
@@ -39,6 +44,7 @@ export class EdnReader {
   constructor(text: string, syntax: Syntax, firstLine = 1) {
     this.#text = text
     this.#syntax = syntax
+    this.#kinds = characterKinds[syntax]
     this.#line = firstLine
     this.#breakAt = text.indexOf('\n')
   }
@@ -49,11 +55,9 @@ export class EdnReader {
     const closer = first === '{' ? '' : (closers[first] ?? '')
     this.#at += closer.length
     while (this.#peek(0) !== closer) {
-      const [start, line] = [this.#at, this.#lineOf(this.#at)]
-      const record = this.#value(0)
-      // This reader takes commas and colons for blanks.
-      if (this.#syntax === 'json') this.#parseJson(this.#text.slice(start, this.#at), start)
-      yield [record, line]
+      const line = this.#lineOf(this.#at)
+      yield [this.#value(0), line]
+      if (this.#peek(0) === ',') this.#at += 1
     }
     this.#at += closer.length
     if (this.#peek(0) !== '') throw this.#error('there is more after the end of the list')
@@ -63,56 +67,131 @@ export class EdnReader {
     const char = this.#peek(depth)
     const start = this.#at
     if (char === '"') return this.#string()
-    if (char === '{') return this.#map(this.#items(depth), start)
-    if (char === '[' || char === '(') return this.#items(depth)
-    const word = this.#match(patterns[this.#syntax].word)
-    if (word === '') throw this.#error(char === '' ? 'the file ends too early' : `unexpected ${char}`)
-    if (char === ':') return word.slice(1)
+    if (char === '{') return this.#map(depth)
+    const isJson = this.#syntax === 'json'
+    if (char === '[' || (char === '(' && !isJson)) return this.#items(depth)
+    this.#skipWord()
+    if (this.#at === start) throw this.#error(char === '' ? 'the file ends too early' : `unexpected ${char}`)
+    if (char === ':') return this.#slice(this.#keepsColons ? start : start + 1, this.#at)
+    const integer = this.#shortInteger(start)
+    if (integer >= 0) return integer
+    const word = this.#slice(start, this.#at)
+    const literal = isJson && this.#parseJson(word, start)
     if (/^[-+]?\d/.test(word)) return this.#number(word)
-    if (this.#syntax === 'json') return this.#parseJson(word, start)
+    if (isJson) return literal
     if (constants.has(word)) return constants.get(word)
-    if (word === '#' && this.#text[this.#at] === '{') return new Set(this.#items(depth))
-    return char === '#' ? this.#value(depth + 1) : word
+    if (word === '#' && this.#text[this.#at] === '{') return this.#set(depth)
+    return char === '#' ? untagged(word, this.#value(depth + 1)) : word
   }
 
   #items(depth: number): unknown[] {
     const start = this.#at++
     const opener = this.#text.charAt(start)
+    const closer = closers[opener]
     const items: unknown[] = []
-    for (let next = this.#peek(depth); next !== closers[opener]; next = this.#peek(depth)) {
-      if (next === '' || ')]}'.includes(next)) throw this.#error(`this ${opener} is not closed`, start)
+    for (let next = this.#peek(depth); next !== closer; next = this.#peek(depth)) {
+      if (next === '' || next === ')' || next === ']' || next === '}')
+        throw this.#error(`this ${opener} is not closed`, start)
+      if (this.#syntax === 'json') this.#separator(opener === '{', items.length, depth)
       items.push(this.#value(depth + 1))
     }
     this.#at += 1
     return items
   }
 
-  #map(items: readonly unknown[], start: number): unknown {
+  /** Checks what JSON requires before the item with the index `count`. */
+  #separator(isMap: boolean, count: number, depth: number): void {
+    const isValue = isMap && count % 2 === 1
+    const hasSeparator = count === 0 || this.#text[this.#at++] === (isValue ? ':' : ',')
+    if (!hasSeparator || (isMap && !isValue && this.#peek(depth) !== '"'))
+      throw this.#error(
+        `this is not valid JSON: ${this.#text.slice(this.#at - 1, this.#at + 40).split('\n')[0]}`,
+        this.#at - 1,
+      )
+  }
+
+  #map(depth: number): unknown {
+    const start = this.#at
+    const items = this.#items(depth)
     if (items.length % 2 === 1) throw this.#error('a map has a key without a value', start)
+    const fields: Record<string, unknown> = {}
+    let at = 0
+    for (let name = items[0]; typeof name === 'string' && !(name in fields); name = items[(at += 2)])
+      fields[name] = items[at + 1]
+    if (at === items.length) return fields
     const map = new Map<unknown, unknown>()
-    for (let at = 0; at < items.length; at += 2) map.set(items[at], items[at + 1])
-    if (map.size * 2 < items.length) throw this.#error('a map has a key twice', start)
-    return items.every((item, at) => at % 2 === 1 || typeof item === 'string') ? Object.fromEntries(map) : map
+    for (at = 0; at < items.length; at += 2) map.set(items[at], items[at + 1])
+    if (map.size * 2 === items.length)
+      return [...map.keys()].every((key) => typeof key === 'string') ? Object.fromEntries(map) : map
+    if (this.#keepsColons) throw this.#error('a map has a key twice', start)
+    return this.#withColons(start, () => this.#map(depth))
+  }
+
+  #set(depth: number): Set<unknown> {
+    const start = this.#at
+    const items = this.#items(depth)
+    const set = new Set(items)
+    return set.size === items.length || this.#keepsColons
+      ? set
+      : this.#withColons(start, () => this.#set(depth))
+  }
+
+  #withColons<T>(start: number, readAgain: () => T): T {
+    this.#at = start
+    this.#keepsColons = true
+    const collection = readAgain()
+    this.#keepsColons = false
+    return collection
   }
 
   #string(): unknown {
+    const text = this.#text
     const start = this.#at++
-    for (; this.#text[this.#at] !== '"'; this.#at += this.#text[this.#at] === '\\' ? 2 : 1)
-      if (this.#at >= this.#text.length || (this.#syntax === 'json' && this.#text[this.#at] === '\n'))
+    let hasEscapes = false
+    for (let char = text[this.#at]; char !== '"'; char = text[this.#at]) {
+      if (char === undefined || (char === '\n' && this.#syntax === 'json'))
         throw this.#error('a string is not closed', start)
+      hasEscapes ||= char === '\\'
+      this.#at += char === '\\' ? 2 : 1
+    }
+    this.#at += 1
+    if (!hasEscapes) return this.#slice(start + 1, this.#at - 1)
     // Unlike JSON, EDN allows control characters in a string.
     const escape = (char: string): string => JSON.stringify(char).slice(1, -1)
-    return this.#parseJson(this.#text.slice(start, ++this.#at).replace(/\p{Cc}/gu, escape), start)
+    return this.#parseJson(text.slice(start, this.#at).replace(/\p{Cc}/gu, escape), start)
   }
 
-  /** An integer is a bigint only if a number cannot hold it. A ratio stays text. */
   #number(word: string): unknown {
-    const digits = word.replace(/[NM]$/, '')
-    const number = Number(digits)
-    if (Number.isSafeInteger(number)) return number
-    if (Number.isFinite(number)) return /^[-+]?\d+$/.test(digits) ? BigInt(digits) : number
-    if (/^[-+]?\d+\/\d+$/.test(word)) return word
-    throw this.#error(`${word.slice(0, 40)} is not a number`)
+    const number = numberOf(word)
+    if (number === undefined) throw this.#error(`${word.slice(0, 40)} is not a number`)
+    return number
+  }
+
+  /** A backslash begins a character, which may be a delimiter. */
+  #skipWord(): void {
+    const start = this.#at
+    let at = this.#text[start] === '\\' ? start + 2 : start
+    while (at < this.#text.length && this.#kinds[this.#text.charCodeAt(at)] === 0) at += 1
+    this.#at = Math.min(at, this.#text.length)
+  }
+
+  /** The word from `start` if it has at most 15 digits and nothing else, or else -1. */
+  #shortInteger(start: number): number {
+    let integer = this.#at - start > 15 ? -1 : 0
+    for (let at = start; at < this.#at && integer >= 0; at += 1) {
+      const digit = this.#text.charCodeAt(at) - 48
+      integer = digit >= 0 && digit <= 9 ? 10 * integer + digit : -1
+    }
+    return integer
+  }
+
+  #slice(start: number, end: number): string {
+    if (end - start > 12) return this.#text.slice(start, end)
+    let hash = 0
+    for (let at = start; at < end; at += 1) hash = (31 * hash + this.#text.charCodeAt(at)) & 1023
+    const known = recentStrings[hash]
+    if (known?.length === end - start && this.#text.startsWith(known, start)) return known
+    return (recentStrings[hash] = this.#text.slice(start, end))
   }
 
   #parseJson(text: string, start: number): unknown {
@@ -127,20 +206,16 @@ export class EdnReader {
   #peek(depth: number): string {
     if (depth > depthMax) throw this.#error(`values nest more than ${depthMax} deep`)
     for (;;) {
-      this.#match(patterns[this.#syntax].blank)
-      const char = this.#text.charAt(this.#at)
+      const text = this.#text
+      while (this.#at < text.length && this.#kinds[text.charCodeAt(this.#at)] === blank) this.#at += 1
+      const char = text.charAt(this.#at)
       if (this.#syntax === 'json') return char
-      if (char === ';') this.#match(/.*/y)
-      else if (char === '#' && this.#match(/#_/y)) this.#value(depth + 1)
-      else return char
+      if (char === ';') while (!'\r\n'.includes(text.charAt(this.#at))) this.#at += 1
+      else if (char === '#' && text[this.#at + 1] === '_') {
+        this.#at += 2
+        this.#value(depth + 1)
+      } else return char
     }
-  }
-
-  #match(pattern: RegExp): string {
-    const start = this.#at
-    pattern.lastIndex = start
-    if (pattern.test(this.#text)) this.#at = pattern.lastIndex
-    return this.#text.slice(start, this.#at)
   }
 
   /** The offsets of successive calls must not decrease. */
@@ -153,4 +228,11 @@ export class EdnReader {
   #error(message: string, offset = this.#at): RangeError {
     return new RangeError(`line ${this.#lineOf(offset)}: ${message}`)
   }
+}
+
+function kindsOf(blanks: string, delimiters: string): Uint8Array {
+  const kinds = new Uint8Array(2 ** 16)
+  for (const char of ` \t\n\v\f\r\u00a0\u2028\u2029\ufeff${blanks}`) kinds[char.charCodeAt(0)] = blank
+  for (const char of delimiters) kinds[char.charCodeAt(0)] = delimiter
+  return kinds
 }

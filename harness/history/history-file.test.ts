@@ -36,7 +36,7 @@ const short = linesOf([
 ])
 const nemesis =
   '{:process :nemesis :type :info :f :start :value {"n1" #{"a\n]"}, [1/2] #object[a.B 0x1f \\a]} #_ :x}'
-const parse = (text: string | Buffer) => parseHistory(Buffer.from(text))
+const parse = (text: string | Buffer) => parseHistory(Buffer.from(text)).operations
 
 t.test('a history is the same however it was saved', async (t) => {
   const forms = {
@@ -125,4 +125,47 @@ t.test('any input is read or refused with a line, in linear time', async (t) => 
   t.ok(checkDamagedInput(test) > 500)
   const { cpuMs, piece } = slowestRepetition(test, 50_000)
   t.ok(cpuMs < 1000, `${cpuMs} ms for ${JSON.stringify(piece)}`)
+})
+
+t.test('values are equal if EDN says so, and no number is rounded', async (t) => {
+  const areEqual = ([written, read]: readonly string[]): boolean =>
+    checkAgainstModel(
+      parse(
+        `{:type :write :value ${written} :callMs 0 :returnMs 1} {:type :read :value ${read} :callMs 2 :returnMs 3}`,
+      ),
+      models.register(),
+    ).result === 'held'
+  const equal = [
+    ['12345678901234567.010M', '1234567890123456701e-2M'],
+    ['0.1', '0.10000000000000001'],
+    ['#inst "2026-01-01T01:00:00+01:00"', '#inst "2026-01-01T00:00:00.000"'],
+    ['#uuid "F81D4FAE-7DEC-11D0-A765-00A0C91E6BF6"', '#uuid "f81d4fae-7dec-11d0-a765-00a0c91e6bf6"'],
+    ['{:a 1 "a" 2}', '{"a" 2 :a 1}'],
+  ]
+  const different = [
+    ['12345678901234567.01M', '12345678901234567.02M'],
+    ['12345678901234567.01', '12345678901234567.02'],
+    ['0.1M', '0.10000000000000001M'],
+    ['1e-400', '0'],
+    ['1e400', '1e401'],
+    ['0x20000000000001', '0x20000000000000'],
+    ['#inst "2026-01-01T00:00:00.0001Z"', '#inst "2026-01-01T00:00:00.0002Z"'],
+    ['{:a 1 "a" 2}', '{:a 2 "a" 1}'],
+    ['#{:a "a"}', '#{:a}'],
+  ]
+  t.same([equal.filter((pair) => !areEqual(pair)), different.filter(areEqual)], [[], []])
+  t.equal(parse('{"input":1,"callMs":1700000000000.123456789}')[0]?.callMs, 1700000000000.1235)
+})
+
+t.test('a counter refuses an add that completes with another number', async (t) => {
+  t.throws(
+    () => checkAgainstModel(parse('0 :invoke :add 1\n0 :ok :add 7'), models.counter()),
+    /returns no count/,
+  )
+})
+
+t.test('steps are a transaction whatever their function is called', async (t) => {
+  const text = `{:type :invoke :value [[:append 1 2]]} {:type :ok :value [[:append 1 2]]}
+    {:type :invoke :f :read :value [[:r 1 nil]]} {:type :ok :f :read :value [[:r 1 nil]]}`
+  t.equal(checkAgainstModel(parse(text), models.listAppend()).result, 'violated')
 })

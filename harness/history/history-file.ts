@@ -1,52 +1,88 @@
 /** Reads a history that another program has saved. `docs/guides/checking.md` describes the formats. */
 import { trusted } from '../../lib/api/meta/json.ts'
-import type { Files } from '../../lib/platform/files.ts'
+import { type Files, FilesError } from '../../lib/platform/files.ts'
+import { gunzipAtMost, isGzip, readAtMost } from '../../lib/platform/node/bounded-read.ts'
+import { warn } from '../../lib/platform/node/warnings.ts'
 import { EdnReader } from './edn.ts'
-import { eventTypes, type Fields, JepsenEvents } from './jepsen-events.ts'
-import { invalidOperation, type ModelOperation, problemOfOperation, shortText } from './model-operation.ts'
+import { eventTypes, type Fields, JepsenEvents, type PairedEvents } from './jepsen-events.ts'
+import type { KeySource } from './jepsen-keys.ts'
+import { eventsOfLog, layoutOf } from './jepsen-log.ts'
+import {
+  invalidOperation,
+  isAbsent,
+  type ModelOperation,
+  problemOfOperation,
+  shortText,
+} from './model-operation.ts'
 import { parseRegisterOperation } from './register-history.ts'
+import { collectUnusedFields, type UnusedField } from './unused-fields.ts'
+
+export interface HistoryFile extends PairedEvents {
+  /** For people, such as `Jepsen's events in EDN`. */
+  readonly format: string
+  readonly unusedFields: ReadonlyMap<string, UnusedField>
+}
+
+export interface ReadOptions {
+  /** By default the file must show where its keys are. */
+  readonly keys?: KeySource | undefined
+  /** Sees each record before it can be refused. */
+  readonly onRecord?: (record: Fields) => void
+}
 
 const sizeMiBMax = 256
-
-/** `3 :ok :read 1`, perhaps after the prefix of Jepsen's logger. */
-const logLine = /^(?:INFO\b.{0,200}? - )?((?:\d+|:nemesis)\s+:(?:invoke|ok|fail|info)\s.*)/
+/** In the order of preference. Only EDN and JSON have every field. */
+const savedNames = ['history.edn', 'history.json', 'history.jsonl', 'history.txt', 'jepsen.log']
 
 /** @throws FilesError, or RangeError with the line of the damage */
-export function readHistoryFile(files: Files, path: string): ModelOperation<unknown, unknown>[] {
-  const isTooLarge = (sizeBytes = 0): boolean => sizeBytes > sizeMiBMax * 2 ** 20
-  // The size behind a link or a pipe is known only after reading.
-  const bytes = isTooLarge(files.stat(path)?.sizeBytes) ? undefined : files.readBytes(path)
-  if (!bytes || isTooLarge(bytes.length))
-    throw new RangeError(`the file is larger than ${sizeMiBMax} MiB; split it by key`)
-  return parseHistory(bytes)
+export function readHistoryFile(
+  files: Files,
+  path: string,
+  options: ReadOptions = {},
+): ModelOperation<unknown, unknown>[] {
+  const { operations, ambiguity } = loadHistory(historyPathOf(files, path), options)
+  // The caller's own model may understand these values.
+  if (ambiguity)
+    warn(`readHistory: ${ambiguity}; the values were left as they are, unless you set the option keys`)
+  return operations
+}
+
+/** The history in the directory of a run, or in Jepsen's `store`. Any other path is returned as it is. */
+export function historyPathOf(files: Files, path: string): string {
+  const candidates = [path, `${path}/latest`].flatMap((directory) =>
+    savedNames.flatMap((name) => [`${directory}/${name}`, `${directory}/${name}.gz`]),
+  )
+  return candidates.find((candidate) => files.exists(candidate)) ?? path
+}
+
+/** @throws FilesError, or RangeError with the line of the damage */
+export function loadHistory(path: string, options: ReadOptions = {}): HistoryFile {
+  return parseText(readText(path), options)
 }
 
 /** @throws RangeError with the line of the damage */
-export function parseHistory(bytes: Uint8Array): ModelOperation<unknown, unknown>[] {
-  const operations: ModelOperation<unknown, unknown>[] = []
-  let events: JepsenEvents | undefined
-  for (const [record, line] of recordsOf(decode(bytes))) {
-    if (typeof record !== 'object' || record === null || Symbol.iterator in record)
-      throw new RangeError(`line ${line}: expected an operation in EDN or JSON, found ${shortText(record)}`)
-    const fields = trusted<Fields>(record)
-    const isEvent = !('callMs' in fields) && ('f' in fields || eventTypes.includes(fields['type']))
-    if (isEvent && operations.length === 0) events ??= new JepsenEvents()
-    if (events) events.add(fields, line)
-    else operations.push(operationOf({ ...fields, line }, operations.length))
-  }
-  if (!events && operations.length === 0) throw new RangeError('line 1: the file has no operations')
-  return events?.operations() ?? operations
+export function parseHistory(bytes: Uint8Array, options: ReadOptions = {}): HistoryFile {
+  return parseText(decode(bytes), options)
 }
 
-function operationOf(fields: Fields, id: number): ModelOperation<unknown, unknown> {
-  const isShort = 'type' in fields && !('input' in fields)
-  // Without a key, both forms must mean the same register.
-  const operation = trusted<ModelOperation<unknown, unknown>>(
-    isShort ? { ...parseRegisterOperation(trusted(fields), id), key: fields['key'] } : fields,
-  )
-  const problem = problemOfOperation(operation)
-  if (problem) throw invalidOperation(fields, id, problem)
-  return operation
+/** One value in JSON or EDN, as it would be read from a file. @throws RangeError */
+export function parseValue(text: string): unknown {
+  const syntax = /^\s*null\s*$|"\s*:|[[,]\s*null\b/.test(text) ? 'json' : 'edn'
+  const [first, second] = new EdnReader(`[${text}\n]`, syntax).records()
+  if (!first || second) throw new RangeError(`expected one value in EDN or JSON, found ${shortText(text)}`)
+  return first[0]
+}
+
+function readText(path: string): string {
+  try {
+    const stored = readAtMost(path, sizeMiBMax * 2 ** 20)
+    const bytes = stored && isGzip(stored) ? gunzipAtMost(stored, sizeMiBMax * 2 ** 20) : stored
+    if (!bytes) throw new RangeError(`the history is larger than ${sizeMiBMax} MiB; split it by key`)
+    return decode(bytes)
+  } catch (cause) {
+    if (!(cause instanceof FilesError && cause.code === 'EISDIR')) throw cause
+    throw new RangeError(`the directory has none of ${savedNames.join(', ')}`, { cause })
+  }
 }
 
 /** Windows PowerShell saves output as UTF-16. Replacing invalid bytes could make different values equal. */
@@ -55,25 +91,69 @@ function decode(bytes: Uint8Array): string {
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes)
   } catch {
-    const [valid = ''] = new TextDecoder(encoding).decode(bytes).split('\uFFFD', 1)
-    throw new RangeError(`line ${valid.split('\n').length}: this is not text in ${encoding.toUpperCase()}`)
+    const text = new TextDecoder(encoding).decode(bytes)
+    // The other messages of a log may have any encoding. `eventsOfLog` checks the values.
+    if (layoutOf(text)) return text
+    const [valid = ''] = text.split('\uFFFD', 1)
+    const advice = valid.includes('\n')
+      ? ''
+      : "; an archive must be unpacked, and Jepsen's binary files cannot be read"
+    throw new RangeError(
+      `line ${valid.split('\n').length}: this is not text in ${encoding.toUpperCase()}${advice}`,
+    )
   }
 }
 
-function* recordsOf(text: string): Generator<readonly [record: unknown, line: number]> {
-  if (!logLine.test(text.trimStart())) {
-    yield* new EdnReader(text, /^[\s[]*\{\s*"/.test(text) ? 'json' : 'edn').records()
-    return
+function parseText(text: string, { keys, onRecord }: ReadOptions): HistoryFile {
+  const layout = layoutOf(text)
+  const syntax = /^[\s[]*\{\s*"/.test(text) ? 'json' : 'edn'
+  const operations: ModelOperation<unknown, unknown>[] = []
+  const unusedFields = new Map<string, UnusedField>()
+  let events: JepsenEvents | undefined
+  for (const [record, line] of layout ? eventsOfLog(text, layout) : new EdnReader(text, syntax).records()) {
+    if (typeof record !== 'object' || record === null || Symbol.iterator in record)
+      throw new RangeError(`line ${line}: expected an operation in EDN or JSON, found ${shortText(record)}`)
+    const fields = trusted<Record<string, unknown>>(record)
+    onRecord?.(fields)
+    const isEvent = !('callMs' in fields) && ('f' in fields || eventTypes.includes(fields['type']))
+    if (isEvent && operations.length === 0) events ??= new JepsenEvents()
+    if (events) {
+      if (events.add(fields, line)) collectUnusedFields(unusedFields, fields, 'event', line)
+      continue
+    }
+    const form = 'type' in fields && !('input' in fields) ? 'register' : 'operation'
+    collectUnusedFields(unusedFields, fields, form, line)
+    fields['line'] = line
+    if (keys === 'none') delete fields['key']
+    operations.push(operationOf(fields, form, operations.length))
   }
-  for (const [index, row] of text.split(/\r\n?|\n/).entries()) {
-    const event = logLine.exec(row.trim())?.[1] ?? ''
-    if (row.trim() === '' || event.startsWith(':nemesis')) continue
-    const line = index + 1
-    // An error message in free text may follow the four columns.
-    const columns = new EdnReader(event, 'edn', line).records()
-    const [who, type, f, value] = Array.from({ length: 4 }, (): unknown => columns.next().value?.[0])
-    if (value === undefined)
-      throw new RangeError(`line ${line}: expected a process, a type, a function and a value`)
-    yield [{ process: who, type, f, value }, line]
+  // The last match of any regular expression keeps its subject alive, which here is the whole file.
+  void /^/.test('')
+  const format = `${events ? "Jepsen's events" : 'operations'} in ${layout ? `the columns of ${layout}` : syntax.toUpperCase()}`
+  if (events) return { ...events.finish(keys), format, unusedFields }
+  if (operations.length === 0) throw new RangeError('line 1: the file has no operations')
+  if (keys === 'pairs') throw new RangeError("line 1: only Jepsen's events can have [key value] pairs")
+  const keySource = operations.some(({ key }) => !isAbsent(key)) ? 'field' : 'none'
+  return { operations, failed: [], nemesis: [], keySource, format, unusedFields }
+}
+
+function operationOf(
+  fields: Record<string, unknown>,
+  form: 'register' | 'operation',
+  id: number,
+): ModelOperation<unknown, unknown> {
+  // A time may have more digits than a number keeps.
+  for (const name of ['callMs', 'returnMs']) {
+    const time = fields[name]
+    if (typeof time === 'string' && /^-?\d+e-\d+M$/.test(time)) fields[name] = Number.parseFloat(time)
   }
+  // Without a key, both forms must mean the same register.
+  const operation = trusted<ModelOperation<unknown, unknown>>(
+    form === 'register'
+      ? Object.assign(parseRegisterOperation(trusted(fields), id), { key: fields['key'] })
+      : fields,
+  )
+  const problem = problemOfOperation(operation)
+  if (problem) throw invalidOperation(fields, id, problem)
+  return operation
 }

@@ -38,7 +38,7 @@ export interface Put {
   readonly isBlind?: boolean
 }
 
-/** With `lease`, it stands for an expiry: only keys that are attached to the lease are deleted. */
+/** With `lease`, the delete stands for an expiry: only keys that are attached to the lease are deleted. */
 type Delete = { readonly type: 'delete'; readonly lease?: string } & Keys
 
 export type Step = Get | Put | Delete
@@ -89,7 +89,7 @@ export interface Operation {
   readonly returnMs: number
   readonly request: Request
   readonly outcome: Outcome
-  /** A write's likely position among the others. A search tries that order first, and does not trust it. */
+  /** A write's likely position among the others. A search tries the hinted order first, and verifies it. */
   readonly hint?: number
 }
 
@@ -115,7 +115,7 @@ export interface WatchRecord {
   readonly keys: Keys
   readonly startRevision: number
   readonly deliveries: readonly Delivery[]
-  /** The error that ended it. */
+  /** The error that ended the watch. */
   readonly error?: { readonly code: string; readonly atMs: number }
 }
 

@@ -11,7 +11,7 @@ const synonyms: Readonly<Record<string, RegExp>> = {
 }
 const cachedNamesMax = 1000
 
-/** The returned function completes the sentence "operation 3 …" if it finds one. */
+/** The returned function completes the sentence "operation 3 …" if a field is misspelt. */
 export function misspellingIn(fields: readonly string[]): (operation: object) => string | undefined {
   const meanings = new Map<string, string>()
   return (operation) => {
@@ -28,7 +28,7 @@ export function misspellingIn(fields: readonly string[]): (operation: object) =>
   }
 }
 
-/** Apart from case and separators, they differ by one letter or by two swapped ones, or mean the same. */
+/** Apart from case and separators, the two names differ by one letter or by two swapped ones, or mean the same. */
 function resembles(name: string, field: string): boolean {
   const [found, wanted] = [name.toLowerCase().replace(/[-_ ]/g, ''), field.toLowerCase()]
   let at = 0

@@ -13,8 +13,16 @@ export interface ModelOperation<Input, Output> {
   readonly callMs: number
   /** Absent if the outcome is unknown. The operation may then take effect at any later time, or never. */
   readonly returnMs?: number | undefined
-  /** Where a file has the operation, for messages. */
+  /** Where a file has the operation, or its invocation and its completion, for messages. */
   readonly line?: number
+  readonly endLine?: number | undefined
+  /** The number that a file gives the operation. In Jepsen's format, it is the `:index` of the completion. */
+  readonly index?: number | undefined
+  /**
+   * The input as Jepsen's checkers take it, if that differs: the value of a completed write replaces the
+   * value of its invocation. Only the built-in models use this field.
+   */
+  readonly restatedInput?: Input | undefined
 }
 
 export interface Interval {
@@ -32,6 +40,7 @@ export interface Timed extends Interval {
 export interface Exchange<Input = unknown, Output = unknown> extends Timed {
   readonly input: Input
   readonly output: Output | undefined
+  readonly index?: number | undefined
 }
 
 export const isPending = ({ returnMs }: Interval): boolean => returnMs === Infinity
@@ -39,7 +48,7 @@ export const isCompleted = ({ returnMs }: Interval): boolean => returnMs < Infin
 export const byCall = (a: Interval, b: Interval): number => compare(a.callMs, b.callMs)
 export const byReturn = (a: Interval, b: Interval): number => compare(a.returnMs, b.returnMs)
 
-/** Unlike a subtraction, it also orders infinite times. */
+/** Unlike a subtraction, this function also orders infinite times. */
 export function compare(aMs: number, bMs: number): number {
   return aMs < bMs ? -1 : Number(aMs > bMs)
 }
@@ -70,17 +79,31 @@ export function problemOfOperation(operation: Recorded): string | undefined {
 
 export function invalidOperation(operation: unknown, id: number, problem: string): RangeError {
   const { line } = Object(operation)
-  return new RangeError(
-    `operation ${id}${line ? ` in line ${line}` : ''} ${problem}: ${shortText(operation)}`,
-  )
+  const shown = line
+    ? Object.fromEntries(Object.entries(Object(operation)).filter(([, value]) => value !== undefined))
+    : operation
+  return new RangeError(`operation ${id}${line ? ` in line ${line}` : ''} ${problem}: ${shortText(shown)}`)
 }
 
-export function callOf({ client, key, input, output, callMs, returnMs }: Recorded): Call {
+/** What messages and reports call an operation. */
+export function nameOf({ index }: Pick<Recorded, 'index'>, id: number): string {
+  return typeof index === 'number' ? `index ${index}` : `#${id}`
+}
+
+/** `line 3`, or `lines 3 and 8`. Undefined unless the operation is from a file. */
+export function linesOf({ line, endLine = line }: Recorded): string | undefined {
+  if (line === undefined) return undefined
+  return endLine === line ? `line ${line}` : `lines ${line} and ${endLine}`
+}
+
+export function callOf({ client, key, input, output, callMs, returnMs, index }: Recorded): Call {
   const request = `${key ?? ''} ${shortText(input)}`.trimStart()
   return {
     client: String(client ?? '') || 'client',
     callMs,
     returnMs: returnMs ?? undefined,
+    ...(typeof index === 'number' && { name: nameOf({ index }, index) }),
+    ...(!isAbsent(key) && { key: String(key) }),
     outcome: isAbsent(returnMs) ? 'unknown' : 'ok',
     text: `${request} → ${isAbsent(returnMs) ? 'unknown' : shortText(output)}`,
   }

@@ -1,4 +1,4 @@
-/** The store as a user's task sees it. It takes strings, and records each request for the report. */
+/** The store's client for a user's task. The client takes strings, and records each request for the report. */
 import { trusted } from '../../lib/api/meta/json.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
@@ -38,7 +38,7 @@ export interface TaskStore extends StoreClient {
 
 const textLengthMax = 400
 
-/** Appends to `calls`. A request in flight is there without a return. */
+/** Appends to `calls`. A request in flight is listed without a return. */
 export function taskStore(client: StoreClient, clock: Clock, calls: Call[]): TaskStore {
   const record = recorderOf(clock, calls)
   const range: TaskStore['range'] = async (given, options) => {

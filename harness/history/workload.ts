@@ -3,7 +3,7 @@
  *
  * Every second client is pinned to one member, so that stale reads from any member are detected. A witness
  * watches all keys on each member. Together the witnesses capture the store's log, which has no gaps because
- * compaction never passes the most advanced one.
+ * compaction never passes the most advanced witness.
  */
 import { defined } from '../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
@@ -25,12 +25,12 @@ import {
 } from './traffic.ts'
 
 interface WorkloadOptions {
-  /** Timestamps the history, so faults must not affect it. */
+  /** This clock timestamps the history, so no fault may affect it. */
   readonly clock: Clock
   readonly random: Random
   readonly members: readonly string[]
   /**
-   * Creates a client, which the workload closes. With `member` it must use only that member, as
+   * Creates a client, which the workload closes. With `member`, the client must use only that member, as
    * `createEtcdClient` with one endpoint does. The native client always finds the leader.
    */
   readonly connect: (client: { readonly name: string; readonly member: string | undefined }) => StoreClient
@@ -49,7 +49,8 @@ interface WorkloadOptions {
   /** Interval between compactions of the whole store. Default: never. */
   readonly compactEveryMs?: number | undefined
   /**
-   * Adds a read-only client per member with this interval. On an isolated leader, all others block in writes.
+   * Adds a read-only client per member with this interval. On an isolated leader, the other clients would
+   * all block in writes.
    */
   readonly readEveryMs?: number
   /** How those clients read. Default `linearizable`. */
@@ -63,7 +64,10 @@ interface WorkloadOptions {
 interface FinishOptions {
   readonly timeoutMs: number
   readonly members?: readonly string[]
-  /** Asked while a step fails. Once it is true, the wait is cut short: a halted member will not catch up. */
+  /**
+   * Called while a step of `finish` keeps failing. Once a violation is known, the step stops waiting, because
+   * a member that has halted will not catch up.
+   */
   readonly isViolated?: () => Promise<boolean>
 }
 
@@ -118,7 +122,7 @@ export class Workload {
     })
   }
 
-  /** Adds a witness for a member that joined later. Without a member, its watch moves between them. */
+  /** Adds a witness for a member that joined later. Without `member`, the witness uses any member. */
   addMember(member: string | undefined): void {
     const witness: Witness = { session: this.#connect('witness', member), revision: 0 }
     this.#witnesses.set(member, witness)
@@ -140,7 +144,7 @@ export class Workload {
     })
   }
 
-  /** Sends a write that changes nothing, and so needs no record. It still takes an entry of Raft's log. */
+  /** Sends a write that changes nothing, and so needs no record. The write still takes a Raft entry. */
   padLogAt(member: string): void {
     this.#clients.run('padding', async () => {
       try {

@@ -31,7 +31,7 @@ export class RunDirectoryError extends Error {
 
 /** @returns the directory `name` in `runsDir`. @throws FilesError */
 export function writeRun(files: Files, runsDir: string, name: string, whole: Run): string {
-  const { record, calls, linearization, ...run } = whole
+  const { record, calls, nemesis, linearization, ...run } = whole
   const directory = `${runsDir}/${name}`
   const { operations, watches, ...history } = run.history
   const lines = (items: readonly unknown[]): string =>
@@ -40,7 +40,7 @@ export function writeRun(files: Files, runsDir: string, name: string, whole: Run
   files.makeDirectory(directory)
   files.write(`${directory}/operations.jsonl`, lines(operations))
   files.write(`${directory}/watches.jsonl`, lines(watches))
-  files.write(`${directory}/trace.json`, JSON.stringify({ record, calls, linearization }))
+  files.write(`${directory}/trace.json`, JSON.stringify({ record, calls, nemesis, linearization }))
   files.write(
     `${directory}/history.edn`,
     jepsenHistory(judgedOperations(run.history, run.checkOptions.reads)),
@@ -102,7 +102,7 @@ export function readRun(files: Files, directory: string): Run {
     ? parse('trace.json', read('trace.json'), traceShape)
     : {}
   const whole: Run = { ...shown, ...run, history: { ...run.history, operations, watches } }
-  // The other fields are only shown, so they are intact enough if that succeeds.
+  // The other fields are only shown, so they are intact enough if they can be printed.
   blaming('run.json or trace.json is damaged', () => [verdictText(whole), stepsText(whole, 'conflicting')])
   return whole
 }

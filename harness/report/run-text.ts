@@ -1,6 +1,6 @@
 /** Formats a run as text, for the terminal and the report. */
 import { describeLoss, lossesOf } from '../../lib/trace/losses.ts'
-import { duration, moment } from '../../lib/trace/wording.ts'
+import { counted, duration, moment } from '../../lib/trace/wording.ts'
 import { periods } from '../checkers/coverage.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import { callOf, describeOperation } from '../history/describe.ts'
@@ -24,10 +24,16 @@ export function headlineOf(run: Run): string {
   return count === 0 ? resultText(run) : `${resultText(run)}; ${untested} not tested`
 }
 
-function resultText({ verdict: { result, violations }, requests, checkOptions: { model } }: Run): string {
+function resultText({
+  verdict: { result, violations },
+  requests,
+  checkOptions: { model },
+  guarantee = 'linearizable',
+}: Run): string {
+  if (violations.some(({ checker }) => checker === 'divergence')) return '✗ the replicas diverged'
   if (violations[0]?.checker === 'recovery' && model) return '✗ did not recover'
   if (result === 'held' && model)
-    return model === 'set' ? '✓ held: no acknowledged write was lost' : '✓ held: linearizable'
+    return model === 'set' ? '✓ held: no acknowledged write was lost' : `✓ held: ${guarantee}`
   const isApi = requests !== undefined && result === 'held'
   return isApi ? '✓ held: every response matched the store, and the controllers converged' : headlines[result]
 }
@@ -36,8 +42,12 @@ export function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(3)} s`
 }
 
-export function countOutcomes({ history, calls = [] }: Run): Readonly<Record<Outcome['type'], number>> {
-  const counts = { ok: 0, failed: 0, unknown: 0 }
+export function countOutcomes({
+  history,
+  calls = [],
+  omittedCalls,
+}: Run): Readonly<Record<Outcome['type'], number>> {
+  const counts = { ok: 0, failed: 0, unknown: 0, ...omittedCalls }
   for (const { outcome } of history.operations) counts[outcome.type] += 1
   for (const { outcome } of calls) counts[outcome] += 1
   return counts
@@ -59,7 +69,13 @@ export function summaryOf(run: Run): string {
 }
 
 /** `isolate m2 (leader, direction both) for 1200 ms: 41 frames lost` */
-export function describeInjection({ fault, targets: hit, startMs, endMs, evidence }: Injection): string {
+export function describeInjection(injection: Injection): string {
+  const { startMs, endMs, evidence = 'no effect was seen' } = injection
+  return `${describeFault(injection)} for ${Math.round(endMs - startMs)} ms: ${evidence}`
+}
+
+/** `isolate m2 (leader, direction both)` */
+export function describeFault({ fault, targets: hit }: Injection): string {
   const targets = hit.map((name) => name.replace(/^pod\/default\//, 'pod/'))
   const { kind, target, atMs: _atMs, durationMs: _durationMs, ...rest } = fault
   const details = [
@@ -68,11 +84,9 @@ export function describeInjection({ fault, targets: hit, startMs, endMs, evidenc
       .filter(([, value]) => String(value) !== '')
       .map((pair) => pair.join(' ')),
   ]
-  const what =
-    fault.kind === 'split'
-      ? `split ${[...targets, ...fault.with].join(', ')} from ${fault.from.join(', ')}`
-      : [kind, ...targets, ...(details.length > 0 ? [`(${details.join(', ')})`] : [])].join(' ')
-  return `${what} for ${Math.round(endMs - startMs)} ms: ${evidence ?? 'no effect was seen'}`
+  return fault.kind === 'split'
+    ? `split ${[...targets, ...fault.with].join(', ')} from ${fault.from.join(', ')}`
+    : [kind, ...targets, ...(details.length > 0 ? [`(${details.join(', ')})`] : [])].join(' ')
 }
 
 export function timedLine(atMs: number, text: string): string {
@@ -124,7 +138,7 @@ export function clientTable({ verdict, history }: Run): readonly (readonly strin
       (period) =>
         Object.entries(counts[period])
           .flatMap(([outcome, count]) =>
-            count > 0 ? `${count} ${outcome.replace('acknowledged', 'ok')}` : [],
+            count > 0 ? `${count} ${outcome === 'acknowledged' ? 'ok' : outcome}` : [],
           )
           .join(', ') || '-',
     ),
@@ -144,17 +158,26 @@ export function clientTable({ verdict, history }: Run): readonly (readonly strin
   return rows?.length ? [headings, ...rows] : []
 }
 
+/** What a reader must know beside the verdict. */
+export function coverageNotes(run: Run): readonly string[] {
+  const { notes = [], calls = [], omittedCalls, verdict } = run
+  const choice = verdict.result === 'violated' ? 'around the violation' : 'from the start'
+  const excerpt = `The report has only ${counted(calls.length, 'operation')} ${choice}. All were checked.`
+  return [...notes, ...(omittedCalls ? [excerpt] : []), ...applicationNotes(run)]
+}
+
 /** The faults that an application has suffered, their cost, and what they cannot reveal. */
-export function coverageNotes({ verdict: { coverage }, strikes, endMs: runEndMs }: Run): readonly string[] {
+function applicationNotes({ verdict: { coverage }, strikes, endMs: runEndMs }: Run): readonly string[] {
   if (coverage === undefined) return []
   const {
     longestOutage: { startMs, endMs },
     limits,
   } = coverage
-  const describe = (one: Injection): string =>
-    one.endMs === runEndMs
-      ? describeInjection({ ...one, evidence: 'still active' })
-      : describeInjection(one).replace(/ for 0 ms|: applied$/g, '')
+  const describe = (one: Injection): string => {
+    const lastedMs = Math.round(one.endMs - one.startMs)
+    const evidence = one.endMs === runEndMs ? 'still active' : (one.evidence ?? 'no effect was seen')
+    return `${describeFault(one)}${lastedMs > 0 ? ` for ${lastedMs} ms` : ''}${evidence === 'applied' ? '' : `: ${evidence}`}`
+  }
   return [
     ...strikes.map((one) => `Fault at ${moment(one.startMs, 1)}: ${describe(one)}.`),
     `The longest time without a successful write was ${duration(endMs - startMs)}, from ${moment(startMs, 1)}.`,
@@ -192,7 +215,7 @@ function conflictingCallsText({ verdict, history, calls = [] }: Run): string {
       const call = calls[id - history.operations.length]
       if (!call) return ''
       const end = call.returnMs === undefined ? 'onwards' : `to ${seconds(call.returnMs)}`
-      return `${indent}${seconds(call.callMs)} ${end}  #${id} ${call.client} ${call.text}\n`
+      return `${indent}${seconds(call.callMs)} ${end}  ${call.name ?? `#${id}`} ${call.client} ${call.text}\n`
     })
   return lines.join('')
 }

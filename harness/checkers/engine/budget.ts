@@ -67,7 +67,7 @@ export class Budget {
     if (this.#steps > this.#pollAtSteps) this.#poll()
   }
 
-  /** Runs a task that the verdict does not depend on. Undefined if it passes `untilSteps` or a limit. */
+  /** Runs a task that the verdict does not depend on. Undefined after `untilSteps` or at a limit. */
   attempt<Result>(task: Task<Result>, untilSteps: number): Result | undefined {
     while (this.#steps < untilSteps) {
       const turn = takeTurn(task)
@@ -80,8 +80,8 @@ export class Budget {
 }
 
 /**
- * Runs a task for each part in turns, so that a hard part cannot hide the result of an easy one. When they
- * hold too much memory together, the largest is dropped, and later starts again alone.
+ * Runs a task for each part in turns, so that a hard part cannot hide the result of an easy one. When the
+ * tasks hold too much memory together, the largest is dropped, and later starts again alone.
  */
 export function* inTurns<Part, Result>(
   parts: readonly Part[],

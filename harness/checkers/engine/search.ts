@@ -1,12 +1,12 @@
 /**
  * Searches for an order of operations that agrees with real time and that a model accepts. This is the
  * backtracking of Wing and Gong (1993) with Lowe's memoization (2017), which tries the operation that returns
- * first before the others. Three rules prune it, and none can rule out the last valid order:
+ * first before the others. Three rules prune the search, and none can rule out the last valid order:
  *
  * - A read-only operation that is legal is placed at once. Moving it forward changes nothing for the others.
  * - Of several operations of one kind, only the first to return is tried. They could swap places.
- * - A position is not visited again with more pending operations used. Those need never be used, so they are
- *   tried last, and shorter sequences of them before longer ones.
+ * - A position is not visited again with more pending operations used. No order needs a pending operation
+ *   in itself, so pending operations are tried last, and shorter sequences of them before longer ones.
  */
 import { assert, defined } from '../../../lib/platform/assert.ts'
 import { isCompleted, isPending } from '../../history/model-operation.ts'
@@ -17,7 +17,7 @@ import { type Candidate, illegal, type Placed, type Space } from './space.ts'
 import { TupleTable } from './tuple-table.ts'
 
 export interface SearchResult {
-  /** A valid order. With `stuck`, it is the one that got furthest in time. */
+  /** A valid order. If `stuck` is set, this is the partial order that got furthest in time. */
   readonly order: readonly Placed[]
   /** Set if there is no complete order: none has this operation and all that are due before it. */
   readonly stuck: Candidate | undefined
@@ -29,8 +29,10 @@ export interface SearchResult {
  * The subsets of the pending operations make a search exponential, so two approximations run beside it:
  * - `strict` places at most one between two completed operations. An order that it finds is valid.
  * - `lenient` may use each again after every completed operation. If it finds no order, there is none.
+ *
+ * `unlimited` is more lenient still, and may use each any number of times. It ends only if the states are few.
  */
-type Mode = 'exact' | 'strict' | 'lenient'
+type Mode = 'exact' | 'strict' | 'lenient' | 'unlimited'
 
 export function* findOrder(space: Space, budget: Budget, candidates = space.candidates): Task<SearchResult> {
   const exact = new Search(space, candidates, budget, 'exact')
@@ -216,7 +218,7 @@ export class Search {
     if (!candidate || candidate.callMs > dueMs) return
     const state = this.#space.step(source.state, candidate, dueMs)
     if (state === illegal || state === source.state) return
-    const used = this.#pool.with(kind)
+    const used = this.mode === 'unlimited' ? undefined : this.#pool.with(kind)
     if (!this.#visit(state, used)) return
     frame.node.next = nodeOf(source, candidate, state, used)
     frame.node = frame.node.next

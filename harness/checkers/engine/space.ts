@@ -1,4 +1,4 @@
-/** What the search knows about a history and its model. States are numbers, so it serves any model. */
+/** What the search knows about a history and its model. States are numbers, so any model fits. */
 import type { Interval, Timed } from '../../history/model-operation.ts'
 
 export interface Candidate extends Interval {
@@ -6,9 +6,9 @@ export interface Candidate extends Interval {
   readonly index: number
   /** Operations of one kind have the same effect and legality in every state. */
   readonly kind: number
-  /** It changes no state in which it is legal. */
+  /** The operation changes no state in which it is legal. */
   readonly isReadOnly: boolean
-  /** It takes effect before its `returnMs`, or never. */
+  /** The operation takes effect before its `returnMs`, or never. */
   readonly isOptional: boolean
 }
 

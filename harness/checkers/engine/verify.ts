@@ -1,4 +1,4 @@
-/** The definition of linearizability. Every order behind a "held" passes it, whichever code has found it. */
+/** The definition of linearizability. Every order behind a "held" passes this check, whichever code has found the order. */
 import type { Interval } from '../../history/model-operation.ts'
 
 /**

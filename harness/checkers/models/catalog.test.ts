@@ -2,11 +2,12 @@ import t from 'tap'
 import { defined } from '../../../lib/platform/assert.ts'
 import { pick, type Random, seededRandom } from '../../../lib/platform/random.ts'
 import { runs } from '../../../lib/platform/testing/runs.ts'
-import { checkAgainstModel } from '../check-model.ts'
+import { checkAgainstModel, isFromCatalog } from '../check-model.ts'
 import { Budget } from '../engine/budget.ts'
 import { Search } from '../engine/search.ts'
 import { type Generated, generateHistory, subjects, withStaleRead } from '../generated-history.fixture.ts'
 import { ModelSpace } from '../model-space.ts'
+import { findLocalConflict } from '../windows.ts'
 import { models } from './catalog.ts'
 import type { AnyModel } from './model.ts'
 
@@ -43,11 +44,22 @@ function damage(history: readonly Generated[], other: readonly Generated[], rand
   return kind === 2 ? history.toSpliced(at, 1) : history.toSpliced(at, kind === 3 ? 0 : 1, moved)
 }
 
-/** The approximations start only in a long search, so they are run here by themselves. */
-function findsOrder(history: readonly Generated[], model: AnyModel, mode: Search['mode']): boolean {
-  const operations = history
+const exchangesOf = (history: readonly Generated[], model: AnyModel) =>
+  history
     .map(({ input, output, callMs, returnMs = Infinity }, id) => ({ id, input, output, callMs, returnMs }))
     .filter(({ input, returnMs }) => returnMs < Infinity || !model.isReadOnly?.(input, undefined))
+
+/** The windows start only in a long search, so they are run here by themselves. */
+function localConflictOf(history: readonly Generated[], model: AnyModel, sizes: readonly number[]) {
+  if (!isFromCatalog(model) || !model.stateAfter) return undefined
+  const budget = new Budget()
+  const found = budget.attempt(findLocalConflict(model, exchangesOf(history, model), budget, sizes), Infinity)
+  return found && history.filter((_, id) => found.conflict.some((each) => each.id === id))
+}
+
+/** The same goes for the approximations. */
+function findsOrder(history: readonly Generated[], model: AnyModel, mode: Search['mode']): boolean {
+  const operations = exchangesOf(history, model)
   const budget = new Budget()
   const space = new ModelSpace({ model, operations }, budget)
   const search = new Search(space, space.candidates, budget, mode)
@@ -69,10 +81,17 @@ function disagreement(history: readonly Generated[], model: AnyModel, isValid: b
     if (name === 'the simplified problem' && Object(history[0]?.input).type === 'txn') continue
     const found = checkAgainstModel(history, variant)
     if (found.result !== (isValid ? 'held' : 'violated')) return `${name} gives ${found.result}`
-    if (found.result !== 'violated' || !found.isConflict) continue
-    const conflict = completed(history.filter((_, id) => found.ids.includes(id)))
-    if (hasOrder(model, history, conflict)) return `${name} names ${found.ids}, which do not conflict`
+    if (found.result !== 'violated') continue
+    const ordered = found.withOrder()
+    if (ordered.linearization?.stuck !== ordered.ids.at(-1)) return `${name} blames two operations`
+    for (const { ids, isConflict } of [found, ordered]) {
+      const conflict = completed(history.filter((_, id) => ids.includes(id)))
+      if (isConflict && hasOrder(model, history, conflict))
+        return `${name} names ${ids}, which do not conflict`
+    }
   }
+  const local = localConflictOf(history, model, [2, 4])
+  if (local && hasOrder(model, history, local)) return 'a window names operations that do not conflict'
   const mode = isValid ? 'lenient' : 'strict'
   return findsOrder(history, model, mode) === isValid ? undefined : `the ${mode} search is wrong`
 }
@@ -113,6 +132,7 @@ t.test(
   { timeout: runs(60_000) },
   async (t) => {
     const random = seededRandom(2n)
+    let refutedLocally = 0
     for (let run = 0; run < runs(300); run += 1) {
       const [name, subject] = pick(random, Object.entries(subjects))
       const shape = {
@@ -124,10 +144,13 @@ t.test(
       }
       const valid = generateHistory(subject, random, shape)
       const [history, model] = [damage(valid, valid, random), modelOf(name)]
-      if ((checkAgainstModel(history, model).result === 'held') !== findsOrder(history, model, 'exact'))
+      const isValid = findsOrder(history, model, 'exact')
+      const isRefutedLocally = localConflictOf(history, model, [4, 8]) !== undefined
+      refutedLocally += Number(isRefutedLocally)
+      if ((checkAgainstModel(history, model).result === 'held') !== isValid || (isValid && isRefutedLocally))
         return t.fail(`${name}: ${JSON.stringify(history)}`)
     }
-    return t.pass('no difference')
+    return t.ok(refutedLocally > 20, `windows refuted ${refutedLocally}`)
   },
 )
 
@@ -153,6 +176,66 @@ t.test("a register starts with its initial value, and only Knossos' ignores a re
   t.same(resultsOf(models.register()), ['held', 'violated', 'violated'])
   t.same(resultsOf(models.register(1)), ['violated', 'violated', 'held'])
   t.same(resultsOf(models.knossosRegister()), ['held', 'held', 'violated'])
+  t.same(resultsOf(models.casRegister()), ['held', 'violated', 'violated'])
+})
+
+t.test('a counter reads as null until something is added', async (t) => {
+  const resultOf = (callMs: number) =>
+    checkAgainstModel(
+      [
+        { input: { type: 'add', value: 3 }, callMs: 2, returnMs: 3 },
+        { input: { type: 'read' }, output: null, callMs, returnMs: callMs + 1 },
+      ],
+      models.counter(),
+    ).result
+  t.same([0, 4].map(resultOf), ['held', 'violated'])
+})
+
+t.test('a plain contradiction after a long history with timeouts is found and named', async (t) => {
+  const cases = [
+    [
+      'register with cas',
+      { count: 600, clients: 25, values: 5, timeouts: 0.2 },
+      [
+        { input: { type: 'write', value: 7 }, callMs: 0 },
+        { input: { type: 'cas', expected: 7, value: 8 }, output: true, callMs: 2 },
+        { input: { type: 'cas', expected: 7, value: 9 }, output: true, callMs: 2 },
+        { input: { type: 'write', value: 7 }, callMs: 4 },
+      ],
+      [601, 602],
+    ],
+    [
+      'counter',
+      { count: 600, clients: 25, timeouts: 0.2 },
+      [
+        { input: { type: 'read' }, output: 290, callMs: 0 },
+        { input: { type: 'add', value: 40 }, callMs: 2 },
+        { input: { type: 'read' }, output: 290, callMs: 4 },
+      ],
+      [602],
+    ],
+  ] as const
+  for (const [name, shape, ending, blamed] of cases) {
+    const history = [
+      ...generateHistory(subjects[name], seededRandom(1n), shape),
+      ...ending.map((each) => ({ ...each, callMs: 1e6 + each.callMs, returnMs: 1e6 + each.callMs + 1 })),
+    ]
+    const found = checkAgainstModel(history, modelOf(name), { stepsMax: 5_000_000 })
+    t.same(found.result === 'violated' && found.isConflict && found.ids.slice(-blamed.length), blamed, name)
+  }
+})
+
+t.test('a cycle of transactions is explained by its dependencies', async (t) => {
+  const skew = [1, 2].map((key) => {
+    const value = [
+      ['r', key, null],
+      ['append', 3 - key, 9],
+    ]
+    return { input: { type: 'txn', value }, output: value, callMs: 0, returnMs: 1, index: 10 * key }
+  })
+  t.match(checkAgainstModel(skew, models.listAppend()), {
+    message: /cycle: index 10 missed the append to 1 of index 20, which missed the append to 2 of index 10$/,
+  })
 })
 
 t.test('an operation that a model would misread is refused', async (t) => {

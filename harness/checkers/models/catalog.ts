@@ -1,7 +1,8 @@
 /** The models that `skedia/testing` exports. `skedia replay --model` takes their names in kebab case. */
 import { counter } from './counter.ts'
 import { keyValue } from './key-value.ts'
-import { knossosRegister } from './knossos-register.ts'
+import { casRegister, knossosRegister } from './knossos-register.ts'
+import { listAppend } from './list-append.ts'
 import type { AnyModel } from './model.ts'
 import { multiRegister } from './multi-register.ts'
 import { mutex } from './mutex.ts'
@@ -11,8 +12,10 @@ import { set } from './set.ts'
 
 export const models = {
   register: sealed(register),
+  casRegister: sealed(casRegister),
   multiRegister: sealed(multiRegister),
   knossosRegister: sealed(knossosRegister),
+  listAppend: sealed(listAppend),
   keyValue: sealed(keyValue),
   set: sealed(set),
   queue: sealed(queue),

@@ -16,6 +16,10 @@ export function keyValue(): CatalogModel<string, KeyValueInput, unknown> {
     init: () => '',
     step,
     isReadOnly,
+    stateAfter: (input, output) => {
+      if (input.type === 'get') return typeof output === 'string' ? output : ''
+      return input.type === 'put' ? input.value : undefined
+    },
     // The strings with which no result of a get begins are all alike, and become null.
     simplify: (operations) => {
       const results = operations

@@ -37,19 +37,26 @@ export interface Conflict {
 export interface CatalogModel<State, Input, Output> extends Model<State, Input, Output> {
   /** The types of input, with the other fields that each must have. */
   readonly inputFields: Readonly<Record<string, readonly string[]>>
-  /**
-   * A history in which no operation returned holds. Otherwise it is inconclusive, since it tested nothing.
-   */
+  /** Set if the model takes an initial value. */
+  readonly initial?: unknown
+  /** What the user of a history file must know about the model, in sentences. */
+  readonly remark?: string
+  /** Whether a history in which no operation returned holds. Otherwise such a history is inconclusive. */
   readonly holdsVacuously?: boolean
   /** Completes the sentence "operation 3 …" if the operation is invalid in another way. */
   problemOf?(operation: Exchange<Input, Output>): string | undefined
   /** Like `step` on one new object, so that verifying an order copies no large state. */
   instance?(): (input: Input, output: Output | undefined) => boolean
+  /**
+   * The state that an operation leaves if it takes effect, where that does not depend on the state before it.
+   * Otherwise undefined. `windows.ts` needs this function.
+   */
+  stateAfter?(input: Input, output: Output | undefined): State | undefined
   /** Divides the operations of one key into groups that do not affect each other. */
   split?(operations: readonly Exchange<Input, Output>[]): Iterable<readonly Exchange<Input, Output>[]>
   /**
-   * An easier problem that has an order exactly if this one has. Its ids must give an order of this one.
-   * If it keeps the list of operations, its model must accept the same sequences of them.
+   * An easier problem that has an order exactly if the given operations have one, with the same ids. If the
+   * easier problem keeps the list of operations, its model must accept the same sequences of them.
    */
   simplify?(operations: readonly Exchange<Input, Output>[], budget: Budget): Problem | HistorySpace
 }
@@ -59,7 +66,7 @@ export type AnyModel = Model<unknown, unknown, unknown>
 export interface Problem<State = unknown, Input = unknown> {
   readonly model: Model<State, Input, unknown>
   readonly operations: readonly (Exchange<Input> & {
-    /** It takes effect in its interval, or never. An operation that ends before its call is left out. */
+    /** Such an operation takes effect in its interval, or never. An operation that ends before its call is left out. */
     readonly isOptional?: boolean
     /** Equal for equal inputs and outputs, which saves comparing those. */
     readonly kind?: string

@@ -29,6 +29,8 @@ export function multiRegister(
     valueKey(values.has(key) ? values.get(key) : initial)
   return {
     inputFields: { txn: ['value'] },
+    initial,
+    remark: 'It tests strict serializability. For a weaker level of isolation, use Elle.',
     problemOf,
     init: () => new Map(),
     step: (before, input, output) => {
@@ -50,7 +52,7 @@ export function multiRegister(
         addTo(byRoot, groups.rootOf(keysOf(operation)[0]?.key ?? ''), operation)
       return byRoot.values()
     },
-    // Each register alone must be linearizable. With several, that is not enough.
+    // Each register alone must be linearizable. That is sufficient only if there is one register.
     decide: (operations) => {
       const { byKey, conflict } = accessesOf(operations)
       if (conflict || byKey.size === 0) return conflict

@@ -16,6 +16,7 @@ export function mutex(): CatalogModel<'free' | 'held', MutexInput, unknown> {
       return type === 'acquire' ? [state === 'free', 'held'] : [state === 'held', 'free']
     },
     isReadOnly: (_input, output) => output === false,
+    stateAfter: ({ type }, output) => (type === 'acquire' ? 'held' : output === false ? undefined : 'free'),
     decide: findUnreleased,
   }
 }

@@ -10,6 +10,7 @@ import type { CatalogModel } from './model.ts'
 export function register(initial: unknown = null): CatalogModel<unknown, RegisterInput, unknown> {
   return {
     inputFields: { read: [], write: ['value'], delete: [], cas: ['expected', 'value'] },
+    initial,
     problemOf: (operation) => {
       const { input, output } = operation
       if (input.type === 'write' && output === false && input.value !== false)
@@ -27,6 +28,11 @@ export function register(initial: unknown = null): CatalogModel<unknown, Registe
     },
     stateKey: (value) => value,
     isReadOnly: ({ type }, output) => type === 'read' || (type === 'cas' && output === false),
+    stateAfter: (input, output) => {
+      if (input.type === 'read') return output ?? null
+      if (input.type === 'delete') return null
+      return input.type === 'cas' && output === false ? undefined : (input.value ?? null)
+    },
     decide: (operations) => decideRegister(operations.map(accessOf), valueKey(initial)),
     simplify: (operations) => registerProblem(operations.map(accessOf), valueKey(initial)),
   }

@@ -1,5 +1,5 @@
 /**
- * A set. `read` returns all elements, in any order. `add` and `remove` may return whether they changed the
+ * A set. `read` returns all elements in any order, or null for none. `add` and `remove` may return whether they changed the
  * set. Without `read`, each element is an object of its own with two states, for which the search is fast.
  */
 import { type Exchange, isCompleted } from '../../history/model-operation.ts'
@@ -24,11 +24,12 @@ const elementsOf = (output: unknown): ValueKey[] => Array.from(Object(output), v
 export function set(): CatalogModel<Set<ValueKey>, SetInput, unknown> {
   return {
     inputFields: { add: ['value'], remove: ['value'], contains: ['value'], read: [] },
+    remark: "It tests linearizability, so unlike Jepsen's set and set-full it allows no stale read.",
     problemOf: (operation) => {
       const { input, output } = operation
       if (!isCompleted(operation)) return undefined
       if (input.type === 'contains' && typeof output !== 'boolean') return 'needs true or false as its output'
-      const isList = typeof output === 'object' && Symbol.iterator in Object(output)
+      const isList = output === null || (typeof output === 'object' && Symbol.iterator in output)
       return input.type === 'read' && !isList ? 'needs an array or a Set as its output' : undefined
     },
     init: () => new Set(),
@@ -64,7 +65,7 @@ function byElement(operations: readonly SetOperation[]): ReadonlyMap<ValueKey, r
   return groups
 }
 
-/** Decides the elements whose only operation is one addition. For the others, it can only find a conflict. */
+/** Decides the elements whose only operation is one addition. For other elements, only a conflict can be found. */
 function decide(operations: readonly SetOperation[]): Decision | undefined {
   const additions = new Map<ValueKey, SetOperation>()
   const others = new Map<ValueKey, readonly SetOperation[]>()

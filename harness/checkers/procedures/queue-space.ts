@@ -3,12 +3,12 @@
  * the dequeues need an order, and each one claims its enqueue. A state is the set of claimed enqueues, and
  * not the contents of the queue, whose possible orders grow exponentially with its length.
  *
- * An enqueue can be claimed if it was called before any remaining operation returned. It stays so, and
- * therefore none of these rules loses the last valid order:
+ * An enqueue can be claimed if it was called before any remaining operation returned. Such an enqueue
+ * stays claimable, and therefore none of these rules loses the last valid order:
  *
  * - A dequeue claims, of the enqueues of its value, the one that returns first.
  * - A pending enqueue is used only if there is no other, and directly before its dequeue.
- * - A pending dequeue claims the enqueue that returns first, once that can delay another operation.
+ * - A pending dequeue claims the enqueue that returns first, once that enqueue can delay another operation.
  */
 import { defined } from '../../../lib/platform/assert.ts'
 import { byCall, byReturn, isCompleted, isPending, type Timed } from '../../history/model-operation.ts'
@@ -25,10 +25,10 @@ interface Move extends Timed {
 
 /** The numbers are indexes of the completed enqueues, in the order of their returns. */
 interface State {
-  /** The first one that is not claimed, and the later ones that are. */
+  /** The first enqueue that is not claimed, and the later enqueues that are claimed. */
   readonly front: number
   readonly claimed: readonly number[]
-  /** The queue cannot be empty until all before this one are claimed. */
+  /** The queue cannot be empty until all enqueues before this index are claimed. */
   readonly entered: number
   /** The value of a pending enqueue, which the next dequeue must receive. */
   readonly offered: ValueKey | undefined
@@ -67,7 +67,7 @@ export class QueueSpace implements HistorySpace {
     )
     const kinds = new Map<string, number>()
     this.candidates = this.operations.map(({ type, value, callMs, returnMs }, index) => {
-      // A pending operation can do whatever a later one can.
+      // A pending operation can do whatever a pending operation with a later call can.
       const text = `${type} ${value} ${returnMs < Infinity && this.#entered[index]}`
       const kind = kinds.get(text) ?? index
       kinds.set(text, kind)

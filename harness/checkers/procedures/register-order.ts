@@ -19,7 +19,7 @@ import { type Access, sourcesOf } from './register-access.ts'
 /** A value with one source that some operation has read. */
 interface Version {
   readonly write: Access | undefined
-  readonly reads: Access[]
+  reads: Access[]
   /** A completed operation that is possible only if the value was written. */
   readonly witness: Access
   /** The compare-and-swap that replaced it. */
@@ -58,13 +58,15 @@ function versionsOf(accesses: readonly Access[], sources: Sources): Versions | C
     for (let reader: Access | undefined = witness; reader?.reads !== undefined; ) {
       const source = sources.get(reader.reads)
       if (source === undefined)
-        return conflictOf('a value was read that was never written', [reader, witness])
+        return conflictOf('a value was read that had not been written', [reader, witness])
       if (source === 'several') break
       const write: Access | undefined = source === 'initial' ? undefined : source
       const known = versions.get(reader.reads)
       const version: Version = known ?? { write, reads: [], witness, swap: undefined }
       if (!known) versions.set(reader.reads, version)
-      if (reader.writes === undefined) version.reads.push(reader)
+      // The first push to an array would reserve room for 16 more reads, and most values have few.
+      if (reader.writes === undefined && version.reads.length === 0) version.reads = [reader]
+      else if (reader.writes === undefined) version.reads.push(reader)
       else if (version.swap)
         return conflictOf(
           'two operations replaced the same value',
@@ -113,7 +115,8 @@ function blockOf(order: Access[], value: ValueKey | undefined, versions: Version
     if (version.swap) order.push(version.swap)
   }
   const untilMs = lastToBeCalled(order).callMs
-  return { order, fromMs: Math.min(firstToReturn(order).returnMs, untilMs), untilMs }
+  // The copy has no spare capacity, which matters with a million blocks.
+  return { order: order.slice(), fromMs: Math.min(firstToReturn(order).returnMs, untilMs), untilMs }
 }
 
 /** Adds to each pending write the operation that shows that it took effect. */

@@ -3,7 +3,7 @@
  * shows:
  *
  * - The only write of a value takes effect before the first read of it returns, even if the write is pending.
- * - Such a value may not be overwritten while reads of it are left, so the state counts them.
+ * - Such a value may not be overwritten while reads of it are left, so the state counts those reads.
  * - Values that no operation asks for are all alike.
  * - A pending write of a value that nobody reads can only serve to make a comparison fail.
  */
@@ -65,7 +65,7 @@ export function registerProblem(accesses: readonly Access[], initial: ValueKey):
     operations,
     model: {
       init: () => stateOf(initial),
-      // A read lowers the count, but that only ever allows more.
+      // A read lowers the count of reads that are left, but a lower count never makes a move illegal.
       isReadOnly: ({ next }) => next === none,
       step: (state, { reads, excludes, next, countedReads }) => {
         const value = state % base

@@ -25,7 +25,7 @@ export function decideGrowingSet(
     for (const element of read.elements) {
       if (firstReads.has(element)) continue
       const addition = additions.get(element)
-      if (!addition) return conflictOf(`the element ${shortText(element)} was never added`, [read])
+      if (!addition) return conflictOf(`the element ${shortText(element)} had not been added`, [read])
       firstReads.set(element, read)
       added.push(addition)
     }

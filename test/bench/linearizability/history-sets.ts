@@ -72,7 +72,7 @@ function publicSets(root: string): readonly HistorySet[] {
       readdirSync(`${root}/${directory}`, { recursive: true, encoding: 'utf8' })
         .filter((name) => pattern.test(name) && statSync(`${root}/${directory}/${name}`).size > 0)
         .map((name) => ({
-          history: parseHistory(readFileSync(`${root}/${directory}/${name}`)),
+          history: parseHistory(readFileSync(`${root}/${directory}/${name}`)).operations,
           isValid: isValid(name),
         })),
   })

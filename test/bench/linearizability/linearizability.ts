@@ -11,6 +11,7 @@ import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { printHeading, printRow } from '../driver.ts'
 import { type HistorySet, historySets } from './history-sets.ts'
+import { benchReplay } from './replay.ts'
 
 export interface LinearizabilityBenchOptions {
   readonly histories?: string
@@ -34,6 +35,7 @@ export function benchLinearizability(options: LinearizabilityBenchOptions): void
     printHeading(['median CPU time', 'catalogue', 'only init and step', 'Porcupine'])
     for (const set of historySets(options.histories))
       if (new RegExp(options.only).test(set.label)) benchSet(set, directory, options)
+    benchReplay(directory, new RegExp(options.only))
   } finally {
     rmSync(directory, { recursive: true })
   }

@@ -1,0 +1,136 @@
+/** Turns the check of a history file into a run, in the file's own terms: its indexes, lines and processes. */
+import { defined } from '../../lib/platform/assert.ts'
+import type { Call } from '../../lib/trace/trace.ts'
+import { counted } from '../../lib/trace/wording.ts'
+import { isFromCatalog, shown, verdictOfModel } from '../checkers/check-model.ts'
+import type { AnyModel } from '../checkers/models/model.ts'
+import type { Run } from '../checkers/run.ts'
+import { blankRun, checkUserHistory, type HistoryOptions, isWriteOf } from '../checkers/user-run.ts'
+import type { Verdict } from '../checkers/verdict.ts'
+import type { HistoryFile } from '../history/history-file.ts'
+import { isAbsent, linesOf, type ModelOperation, nameOf, shortText } from '../history/model-operation.ts'
+
+type Operation = ModelOperation<unknown, unknown>
+
+/** A page takes about 130 bytes for each operation. */
+const callsMax = { violated: 100_000, otherwise: 20_000 }
+const keySourceTexts = {
+  pairs: 'from the [key value] pairs',
+  field: 'from the field key',
+  none: 'so all operations act on one object',
+}
+
+/** How the file and the model were understood, as sentences. */
+export function notesOnFile(file: HistoryFile, name: string, model: AnyModel): string[] {
+  const { format, operations, failed, nemesis, keySource, unusedFields } = file
+  const { ok, unknown } = countsOf(file)
+  const keys = new Set<unknown>()
+  for (const list of [operations, failed]) for (const { key } of list) keys.add(String(key ?? ''))
+  const builtIn = isFromCatalog(model) ? model : undefined
+  const initial = shortText(builtIn && 'initial' in builtIn ? builtIn.initial : model.init())
+  const restated = operations.filter(
+    ({ input, restatedInput }) =>
+      builtIn && restatedInput && Object(restatedInput).type === Object(input).type,
+  )
+  const actions = nemesis.length > 0 ? `, and ${counted(nemesis.length, 'action')} of the nemesis` : ''
+  return [
+    `The file has ${format}: ${ok} ok, ${failed.length} failed and ${unknown} unknown${actions}.`,
+    `It has ${keySource === 'none' ? 'no keys' : counted(keys.size, 'key')}, ${keySourceTexts[keySource]}.`,
+    `The model is ${name}, with the initial value ${initial}. ${builtIn?.remark ?? ''}`.trimEnd(),
+    restated[0] &&
+      `As in Jepsen, a completion's value replaces that of its invocation. They differ in ${counted(restated.length, 'write')}, first in ${linesOf(restated[0])}.`,
+    unusedFields.size > 0 && `These fields are ignored: ${[...unusedFields.keys()].join(', ')}.`,
+  ].filter((note) => typeof note === 'string')
+}
+
+/**
+ * The run of a long history has only some of its operations, and the ids in the run's verdict count only those.
+ * The ids in `verdict` count all that `readHistory` returns.
+ * @throws RangeError for an invalid history or model
+ */
+export function runOfFile(
+  file: HistoryFile,
+  options: HistoryOptions & { readonly model: AnyModel },
+): { readonly run: Run; readonly verdict: Verdict } {
+  const { operations, failed, nemesis } = file
+  const found = shown(checkUserHistory(operations, options).found)
+  const verdict = verdictOfModel(found, operations)
+  const all = operations.concat(failed)
+  const ids = idsToShow(all, verdict.violations[0]?.operations ?? [])
+  const calls = ids.map((id) =>
+    callOf(defined(all[id], 'operation', id), id, id >= operations.length, options.model),
+  )
+  const omittedCalls = countsOf(file)
+  for (const { outcome } of calls) omittedCalls[outcome] -= 1
+  const positions = new Map(ids.map((id, position) => [id, position]))
+  const positionOf = (id: number): number => defined(positions.get(id), 'a shown operation', id)
+  const longest = 'linearization' in found ? found.linearization : undefined
+  const run: Run = {
+    ...blankRun('own'),
+    calls,
+    nemesis,
+    ...(calls.length < all.length && { omittedCalls }),
+    ...(longest?.order.every(([id]) => positions.has(id)) && {
+      linearization: {
+        ...longest,
+        order: longest.order.map(([id, ...state]) => [positionOf(id), ...state]),
+        stuck: positionOf(longest.stuck),
+      },
+    }),
+    verdict: {
+      ...verdict,
+      violations: verdict.violations.map((each) => ({
+        ...each,
+        operations: each.operations.map(positionOf),
+      })),
+    },
+  }
+  return { run, verdict }
+}
+
+function countsOf({ operations, failed }: HistoryFile): Record<Call['outcome'], number> {
+  const unknown = operations.reduce((count, { returnMs }) => count + Number(isAbsent(returnMs)), 0)
+  return { ok: operations.length - unknown, failed: failed.length, unknown }
+}
+
+/** Prefers the conflicting operations, then those of their key, and then those that are nearest in time. */
+function idsToShow(all: readonly Operation[], conflict: readonly number[]): number[] {
+  const blamed = all[conflict.at(-1) ?? -1]
+  const countMax = blamed ? callsMax.violated : callsMax.otherwise
+  const fromMs = blamed?.callMs ?? all.reduce((ms, { callMs }) => Math.min(ms, callMs), Infinity)
+  const ranks = new Float64Array(all.length)
+  all.forEach(({ key, callMs }, id) => {
+    const distanceMs = Math.abs(callMs - fromMs)
+    ranks[id] = blamed && key === blamed.key ? -1 / (1 + distanceMs) : distanceMs
+  })
+  const rankLimit = ranks.toSorted()[countMax] ?? Infinity
+  const ids = new Set(conflict)
+  ranks.forEach((rank, id) => {
+    if (rank < rankLimit || (rank === rankLimit && ids.size < countMax)) ids.add(id)
+  })
+  return [...ids].sort((a, b) => a - b)
+}
+
+function callOf(operation: Operation, id: number, hasFailed: boolean, model: AnyModel): Call {
+  const { client, output, callMs, returnMs } = operation
+  const input = (isFromCatalog(model) && operation.restatedInput) || operation.input
+  const key = isAbsent(operation.key) ? undefined : String(operation.key)
+  const outcome = hasFailed ? 'failed' : isAbsent(returnMs) ? 'unknown' : 'ok'
+  const { type, ...fields } = Object(input)
+  const hasType = typeof type === 'string'
+  const request = hasType ? [type, ...Object.values(fields).map(shortText)].join(' ') : shortText(input)
+  // The model has not accepted the input of a failed operation.
+  const isWrite = hasFailed ? undefined : isWriteOf(input, model)
+  const isEcho = output === undefined || (isWrite && shortText(output) === shortText(fields.value))
+  const response = outcome !== 'ok' || isEcho ? outcome : shortText(output)
+  return {
+    name: nameOf(operation, id),
+    client: /^\d+$/.test(`${client}`) ? `process ${client}` : String(client ?? '') || 'client',
+    key,
+    callMs,
+    returnMs: returnMs ?? undefined,
+    outcome,
+    isWrite,
+    text: `${key === undefined ? '' : `key ${key}: `}${request} → ${response} (${linesOf(operation)})`,
+  }
+}
