@@ -140,7 +140,7 @@ function findingOf(
   { atMs, checker, message, stack, operations, lacking }: Violation,
   calls: readonly Call[],
 ): Finding {
-  // The oracles name entries as `entry 7`, `index 7` or `7 was committed`.
+  // A saved violation has its log entries only in its message: `entry 7`, `index 7` or `7 was committed`.
   const entries = message.match(/(?<=\b(entry|index) )\d+|\d+(?= was committed)/g) ?? []
   // A task's error names no operation. The likely causes are those without an outcome, and the last one.
   const own = checker === 'client' ? [...calls.keys()].filter((id) => calls[id]?.client === 'task') : []

@@ -167,7 +167,6 @@ function quorumReturn(
   const returns = absences
     .flatMap(({ endMs = Infinity }) => (noticedMs < endMs && endMs <= atMs ? endMs : []))
     .filter((timeMs) => lacksMajority(timeMs - noticedMs < quorumLossMsMin ? stops : absences, timeMs))
-  if (returns.length > 0) return Math.max(...returns)
   // A fault that nobody has recorded, such as a firewall's, shows as repeated campaigns without any response.
   const turns = events.filter((event) => event.type === 'raft').filter((turn) => turn.atMs >= noticedMs)
   const answered = turns.findIndex(({ received }) =>
@@ -177,7 +176,9 @@ function quorumReturn(
   const campaigns = turns
     .slice(0, answered)
     .filter(({ sent }) => sent.some(({ type }) => type === 'pre-vote'))
-  return campaigns.length > 1 && answeredMs - noticedMs >= quorumLossMsMin ? answeredMs : undefined
+  if (campaigns.length > 1 && answeredMs - Math.max(noticedMs, ...returns) >= quorumLossMsMin)
+    return answeredMs
+  return returns.length > 0 ? Math.max(...returns) : undefined
 }
 
 type Absence = Pick<FaultSpan, 'targets' | 'startMs' | 'endMs'>

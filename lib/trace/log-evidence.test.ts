@@ -67,8 +67,8 @@ t.test('among many new lines, the topic that only one pod has is chosen', async 
   const json = (msg: string) => JSON.stringify({ level: 'info', msg })
   const nouns = ['socket', 'cursor', 'ticket', 'thread', 'buffer', 'timer', 'lease', 'index']
   const noise = nouns.map((noun) => json(`peer ${noun} reset`))
-  const topic = ['begins', 'found its point', 'undid writes', 'moved files', 'ends'].map((rest) =>
-    json(`rewind ${rest}`),
+  const topic = ['begins', 'found its point', 'undid writes', 'moved files', 'waits', 'syncs', 'ends'].map(
+    (rest) => json(`rewind ${rest}`),
   )
   const [first] = evidenceOf({
     a: [
@@ -80,6 +80,6 @@ t.test('among many new lines, the topic that only one pod has is chosen', async 
     b: [[11, ...noise]],
     c: [[11, ...noise]],
   })
-  t.equal(first?.novel.length, 21)
+  t.match(first, { novel: { length: 23 }, topic: 'rewind' })
   t.match(first?.chosen.map(({ text }) => text).join(), /INFO rewind/)
 })

@@ -24,9 +24,12 @@ export interface PodEvidence {
   readonly novel: readonly Entry[]
   /** The most telling of `novel`, without `firstError`. */
   readonly chosen: readonly Entry[]
+  /** The word that best sets `novel` apart, if one stands out. */
+  readonly topic: string | undefined
 }
 
 const chosenMax = 4
+const topicValueMin = 5
 const causesMax = 2
 /** A program prints the lines of one entry within this time. */
 const entryMs = 100
@@ -62,8 +65,11 @@ export function logEvidenceOf(trace: Trace): readonly PodEvidence[] {
         return [word, (count * newShare ** 2) / (podCounts.get(word) ?? 1)]
       }),
     )
+    const [topic] = [...values].filter(([, value]) => value >= topicValueMin).sort((a, b) => b[1] - a[1])
     const others = own.novel.filter((entry) => entry !== own.firstError)
-    return own.firstError || others.length > 0 ? { ...own, chosen: mostTelling(others, values) } : []
+    return own.firstError || others.length > 0
+      ? { ...own, topic: topic?.[0], chosen: mostTelling(others, values) }
+      : []
   })
 }
 

@@ -17,16 +17,21 @@ export function LogEvidence({ player }: { readonly player: PlayerState }): VNode
       <time>{moment(event.atMs, 1)}</time>
       <span>
         <b>{remark}</b> {[text, ...causes].map((each) => clipped(each, 200)).join('\n')}{' '}
-        <span class="hint">{clipped(fields, 120)}</span>
+        <span class="hint">{clipped(fields, 80)}</span>
       </span>
     </button>
   )
   return (
     <section id="log-evidence" aria-label="Unusual log lines">
       <h3>Unusual lines in the pods' logs{player.faults.length > 0 && ' after the first fault'}</h3>
-      {pods.map(({ pod, firstError, chosen, novel }) => (
+      {pods.map(({ pod, firstError, chosen, novel, topic }) => (
         <div>
-          <b class="name">{pod}</b>
+          <b class="name">{pod}</b>{' '}
+          {topic && (
+            <>
+              has many new lines with the word <b>“{topic}”</b>
+            </>
+          )}
           {firstError && line(firstError, 'First error:')}
           {chosen.map((entry) => line(entry))}
           {novel.some((entry) => entry !== firstError && !chosen.includes(entry)) && (
