@@ -44,7 +44,7 @@ t.test(
       planFaults(defaults).sequences,
       sequences.filter(({ needs }) => !needs.includes('power-cut')),
     )
-    t.equal(planFaults(defaults).rest.length, 3)
+    t.equal(planFaults(defaults).rest.length, 4)
     t.same(planFaults({ ...defaults, families: ['kill'] }).sequences, [])
     t.same(planFaults({ ...defaults, members: ['m1', 'm2'] }).sequences, [])
   },
@@ -63,6 +63,6 @@ t.test('random faults end within the time that is left, and two are played even 
     const faults = fitted(rest, leftMs)
     t.ok(faults.length >= 2 && faults.every(({ atMs, durationMs }) => atMs + durationMs <= leftMs))
   }
-  t.match(fitted(rest, -20_000), { length: 2, 1: { atMs: 800, durationMs: 800 } })
+  t.match(fitted(rest, -20_000), { length: 2, 1: { atMs: 700, durationMs: 700 } })
   t.same(fitted(rest, 60_000), rest)
 })

@@ -38,14 +38,20 @@ const membersMin: Partial<Record<FaultKind, number>> = { bridge: 3, ring: 4 }
 const warmUpMs = 1_000
 const slotMs = 2_400
 const shortMs = 1_500
-/** When sequences follow, they test these families further, so the first round only shows their effect. */
-const briefMs: Partial<Record<FaultFamily, number>> = { kill: 1_000, delay: 600, 'slow-disk': 600 }
+/** When sequences follow, they test most families further, so the first round is kept brief. */
+const briefMs: Partial<Record<FaultFamily, number>> = {
+  kill: 800,
+  partition: 1_000,
+  pause: 1_200,
+  delay: 300,
+  'slow-disk': 300,
+}
 const overlappingMs = 3_500
 /** The usual duration of a sequence on an idle machine. */
 const sequenceMs = 2_050
 const randomFaultsMin = 2
 /** A shorter pause would end before a poll of the member has timed out. */
-const randomMsMin = 800
+const randomMsMin = 700
 
 /** The time that the first round needs. */
 export function timeMsMin(families: readonly FaultFamily[]): number {
@@ -67,7 +73,9 @@ export function planFaults(options: {
   const isHurried = sequences.length > 0
   const durationOf = (family: FaultFamily): number => (isHurried && briefMs[family]) || shortMs
   const startOf = (slot: number): number =>
-    families.slice(0, slot).reduce((sum, one) => sum + (isHurried ? durationOf(one) : slotMs), warmUpMs)
+    families
+      .slice(0, slot)
+      .reduce((sum, one) => sum + (isHurried ? durationOf(one) : slotMs), isHurried ? warmUpMs / 2 : warmUpMs)
   const restMs = timeMs - startOf(families.length) - sequences.length * sequenceMs
   const faultAt = (atMs: number, kinds: readonly FaultKind[]) =>
     singleFaults({ members, kinds, startMs: atMs, endMs: atMs + 1 })

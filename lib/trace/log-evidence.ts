@@ -57,10 +57,14 @@ export function logEvidenceOf(trace: Trace): readonly PodEvidence[] {
     const firstError = [...novel, ...after].find(({ severity }) => severity === 'error')
     return { pod, novel, words, firstError }
   })
+  const kinds = [...usual.values(), ...news.flatMap(({ novel }) => novel)]
+  const kindCounts = countsOf(kinds.flatMap(wordsOf))
   const podCounts = countsOf(news.flatMap(({ words }) => [...words.keys()]))
   return news.flatMap(({ words, ...own }) => {
     const values = new Map(
       Array.from(words, ([word, count]) => {
+        // A word that most lines have, such as their level, tells nothing.
+        if (2 * (kindCounts.get(word) ?? 0) > kinds.length) return [word, 0]
         const newShare = count / (count + (usualWords.get(word) ?? 0))
         return [word, (count * newShare ** 2) / (podCounts.get(word) ?? 1)]
       }),
