@@ -80,11 +80,10 @@ function findConflicts(others: readonly Manager[], changed: FieldSet): readonly 
     .filter((conflict) => !isEmptySet(conflict.fields))
 }
 
-function describeManager({ manager, operation, subresource, apiVersion, time }: Manager): string {
+function describeManager({ manager, operation, subresource, apiVersion }: Manager): string {
   const through = subresource === '' ? '' : ` with subresource ${JSON.stringify(subresource)}`
   if (operation === 'Apply') return `conflict with ${JSON.stringify(manager)}${through}`
-  const at = time === undefined ? '' : ` at ${time}`
-  return `conflict with ${JSON.stringify(manager)}${through} using ${apiVersion}${at}`
+  return `conflict with ${JSON.stringify(manager)}${through} using ${apiVersion}`
 }
 
 function causesOf(conflicts: readonly Conflict[]): StatusCause[] {
