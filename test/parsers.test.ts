@@ -3,6 +3,7 @@
  * Parsers with state, such as HTTP/2 and the WAL, have such tests next to their code.
  */
 import t from 'tap'
+import { defaultFeatures } from '../lib/api/features.ts'
 import { validatePolicy } from '../lib/api/admissionregistration/policy-validation.ts'
 import { hasFormat } from '../lib/api/apiextensions/formats.ts'
 import { compiledRules } from '../lib/api/apiextensions/rules.ts'
@@ -222,7 +223,7 @@ t.test("an admission policy's 1,000 variables are each compiled once", async (t)
     expression: `variables.v${index}`,
   }))
   const before = process.cpuUsage()
-  const fields = validatePolicy({ variables }, () => []).map(({ field }) => field)
+  const fields = validatePolicy({ variables }, defaultFeatures, () => []).map(({ field }) => field)
   t.ok(process.cpuUsage(before).user / 1000 < cpuMsMax)
   t.same(
     fields.filter((field) => field.includes('variables')),

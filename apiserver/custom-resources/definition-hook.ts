@@ -13,21 +13,24 @@ import { invalid } from '../../lib/api/meta/status.ts'
 import { formatTime } from '../../lib/api/meta/time.ts'
 import type { Named } from '../../lib/api/persisted.ts'
 import type { CustomResourceDefinitionVersion } from '../../lib/api/types.ts'
-import { type Clock, sleep } from '../../lib/platform/clock.ts'
+import { sleep } from '../../lib/platform/clock.ts'
 import { type ResourceHook, unprepared } from '../registry/hooks.ts'
+import type { RegistryParts } from '../registry/registry-parts.ts'
 import { markForCleanup } from './cleanup.ts'
 
 /** The number of schema nodes to validate before yielding. */
 const stepsAtOnce = 500
 
-export function definitionHook(clock: Clock): ResourceHook {
+type HookParts = Pick<RegistryParts, 'clock' | 'features'>
+
+export function definitionHook(parts: HookParts): ResourceHook {
   return {
     beforeCreate: async (_scope, object) => {
-      await checkSchemas(clock, object, undefined)
+      await checkSchemas(parts, object, undefined)
       return unprepared(object)
     },
     beforeUpdate: async (scope, next, previous) => {
-      if (scope.subresource === '') await checkSchemas(clock, next, previous)
+      if (scope.subresource === '') await checkSchemas(parts, next, previous)
       return unprepared(next)
     },
     shapeDeletion: (object, nowMs) => markForCleanup(object, formatTime(nowMs)),
@@ -36,7 +39,7 @@ export function definitionHook(clock: Clock): ResourceHook {
 
 /** Skips unchanged schemas. @throws ApiError 422 */
 async function checkSchemas(
-  clock: Clock,
+  parts: HookParts,
   next: Named<KubeObject>,
   previous: KubeObject | undefined,
 ): Promise<void> {
@@ -48,7 +51,7 @@ async function checkSchemas(
     if (old !== undefined && deepEqual(old.schema, version.schema)) continue
     const path = `${partPath(spec, index, 'schema')}.openAPIV3Schema`
     if (problems.some(({ field }) => field.startsWith(path))) continue
-    problems.push(...(await problemsOf(clock, version, path)))
+    problems.push(...(await problemsOf(parts, version, path)))
   }
   if (problems.length > 0)
     throw invalid(
@@ -59,12 +62,17 @@ async function checkSchemas(
 }
 
 async function problemsOf(
-  clock: Clock,
+  { clock, features }: HookParts,
   { schema, subresources }: CustomResourceDefinitionVersion,
   path: string,
 ): Promise<readonly FieldError[]> {
   if (schema?.openAPIV3Schema === undefined) return []
-  const steps = schemaProblems(asSchema(schema.openAPIV3Schema), path, subresources?.status !== undefined)
+  const steps = schemaProblems(
+    asSchema(schema.openAPIV3Schema),
+    path,
+    subresources?.status !== undefined,
+    features,
+  )
   for (let count = 1; ; count += 1) {
     const step = steps.next()
     if (step.done === true) return step.value

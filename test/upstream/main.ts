@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { isKubernetesVersion, type KubernetesVersion, latestVersion } from '../../lib/api/features.ts'
 import { stringifyJson } from '../../lib/api/meta/json-text.ts'
+import { acceptedCalls } from './cel/calls.ts'
 import { generateScenarios } from './cluster/generator.ts'
 import { findDifferences, formatFinding, record, shrink } from './cluster/search.ts'
 import { readScenarios, topics, transcriptPath } from './cluster/topics.ts'
@@ -10,6 +11,7 @@ import { formatTranscript } from './cluster/transcript.ts'
 import { recordNode, searchNode } from './node/comparison.ts'
 import { recordResponses } from './record.ts'
 import { findDifferences as findSequences } from './sequences/search.ts'
+import { startUpstream } from './servers.ts'
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,
@@ -29,6 +31,7 @@ const commands = new Map([
   ['record cluster', () => recordScenarios(positionals.slice(2))],
   ['record node', () => recordNode(positionals.slice(2))],
   ['record api', () => recordResponses(version, positionals.slice(2))],
+  ['record cel', () => recordCalls(version)],
   ['search cluster', searchScenarios],
   ['search node', searchPods],
   ['search api', () => searchSequences(version)],
@@ -45,6 +48,11 @@ async function recordScenarios(wanted: readonly string[]): Promise<void> {
       transcriptPath(topic),
       transcripts.splice(0, readScenarios(topic).length).map(formatTranscript).join('\n'),
     )
+}
+
+async function recordCalls(version: KubernetesVersion): Promise<void> {
+  await using server = await startUpstream(version)
+  writeFileSync(`test/upstream/cel/${version}.tsv`, `${(await acceptedCalls(server.send)).join('\n')}\n`)
 }
 
 async function searchScenarios(): Promise<void> {

@@ -10,8 +10,16 @@ import { compile } from '../cel/program.ts'
 import type { Program } from '../cel/program.ts'
 import { bool, dyn, int, listOf, mapOf, objectOf, string, timestamp } from '../cel/types.ts'
 import type { CelType } from '../cel/types.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, invalidValue, required, tooMany } from '../meta/field-error.ts'
+import type { Features } from '../features.ts'
+import {
+  checkCount,
+  checkEach,
+  checkUnique,
+  collect,
+  type Problems,
+  requireText,
+} from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
 import type { MatchCondition } from '../types.ts'
 
@@ -87,11 +95,12 @@ export function compileCondition(
 export function expressionProblems(
   expression: string,
   field: string,
+  features: Features,
   check: () => Program | undefined,
-): FieldError[] {
+): Problems {
   if (expression.trim() === '') return [required(field)]
   try {
-    const problem = check()?.portabilityProblem()
+    const problem = check()?.portabilityProblem(features)
     return problem === undefined ? [] : [invalidValue(field, expression, problem)]
   } catch (error) {
     if (!(error instanceof CompileError)) throw error
@@ -105,21 +114,19 @@ const conditionsMax = 64
 export function validateMatchConditions(
   conditions: readonly MatchCondition[] | undefined,
   field: string,
+  features: Features,
   variables?: ReadonlyMap<string, CelType>,
-): FieldError[] {
-  const seen = new Set<string>()
-  const problems = (conditions ?? []).flatMap((condition, index) => {
-    const [name, expression] = [condition.name ?? '', condition.expression ?? '']
-    const at = `${field}[${index}]`
-    const names =
-      name === ''
-        ? [required(`${at}.name`)]
-        : qualifiedNameProblems(name).map((problem) => invalidValue(`${at}.name`, name, problem))
-    if (seen.has(name)) names.push(duplicate(`${at}.name`, name))
-    seen.add(name)
-    const check = (): Program => compileCondition(expression, variables)
-    return [...names, ...expressionProblems(expression, `${at}.expression`, check)]
-  })
-  const count = (conditions ?? []).length
-  return count > conditionsMax ? [tooMany(field, count, conditionsMax), ...problems] : problems
+): Problems {
+  return collect(
+    checkCount(field, conditions, conditionsMax),
+    checkEach(field, conditions, (at, { name, expression = '' }) =>
+      collect(
+        requireText(`${at}.name`, name, qualifiedNameProblems),
+        expressionProblems(expression, `${at}.expression`, features, () =>
+          compileCondition(expression, variables),
+        ),
+      ),
+    ),
+    checkUnique(field, conditions, 'name'),
+  )
 }

@@ -1,4 +1,5 @@
 /** MutatingAdmissionPolicy (admissionregistration.k8s.io/v1): mutates objects with CEL expressions. */
+import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { checkEach, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
@@ -10,7 +11,12 @@ import { compileMutation } from './mutation-program.ts'
 import type { VariableTypes } from './policy-program.ts'
 import { paramKindColumn, setPolicyDefaults, validatePolicy } from './policy-validation.ts'
 
-function validateMutation(at: string, mutation: Mutation, types: VariableTypes): Problems {
+function validateMutation(
+  at: string,
+  mutation: Mutation,
+  types: VariableTypes,
+  features: Features,
+): Problems {
   const { patchType } = mutation
   const unknown = requireEnum(`${at}.patchType`, patchType, ['ApplyConfiguration', 'JSONPatch'])
   if (unknown.length > 0) return unknown
@@ -22,6 +28,7 @@ function validateMutation(at: string, mutation: Mutation, types: VariableTypes):
       ? expressionProblems(
           patch.expression ?? '',
           `${at}.${own}.expression`,
+          features,
           () => compileMutation(mutation, types).program,
         )
       : required(`${at}.${own}`, `must be specified when patchType is ${patchType}`),
@@ -30,10 +37,12 @@ function validateMutation(at: string, mutation: Mutation, types: VariableTypes):
   )
 }
 
-function validate({ spec = {} }: MutatingAdmissionPolicy): Problems {
+function validate({ spec = {} }: MutatingAdmissionPolicy, features: Features): Problems {
   return collect(
-    validatePolicy(spec, (types) =>
-      checkEach('spec.mutations', spec.mutations, (at, mutation) => validateMutation(at, mutation, types)),
+    validatePolicy(spec, features, (types) =>
+      checkEach('spec.mutations', spec.mutations, (at, mutation) =>
+        validateMutation(at, mutation, types, features),
+      ),
     ),
     forbidDeletions('spec.matchConstraints', spec.matchConstraints),
     !spec.mutations?.length && required('spec.mutations', 'mutations must contain at least one item'),

@@ -20,6 +20,6 @@ export const mutatingWebhookConfigurations = defineKind<MutatingWebhookConfigura
         withDefaults(setWebhookDefaults(webhook), { reinvocationPolicy: 'Never' }),
       ),
     }),
-  validate: ({ webhooks }) => validateWebhooks(webhooks),
+  validate: ({ webhooks }, features) => validateWebhooks(webhooks, features),
   columns: webhookColumns(),
 })

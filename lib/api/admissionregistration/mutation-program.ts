@@ -31,7 +31,8 @@ export function compileMutation(mutation: Mutation, variables: VariableTypes): M
   const isJsonPatch = mutation.patchType === 'JSONPatch'
   const { expression = '' } = (isJsonPatch ? mutation.jsonPatch : mutation.applyConfiguration) ?? {}
   const resultTypes = [isJsonPatch ? listOf(patchType) : objectOf('Object', {})]
-  return { isJsonPatch, program: compile(expression, { variables, messageTypes, resultTypes }) }
+  const extensions = ['jsonpatch.escapeKey']
+  return { isJsonPatch, program: compile(expression, { variables, messageTypes, resultTypes, extensions }) }
 }
 
 /** @throws CompileError */

@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/admissionregistration/validation/validation.go.
  */
+import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import {
@@ -57,11 +58,15 @@ export function setPolicyBindingDefaults<B extends PolicyBinding>(binding: B): B
 }
 
 /** `checkOwn` validates the policy's remaining expressions. It runs only if the variables compile. */
-export function validatePolicy(spec: PolicySpec, checkOwn: (types: VariableTypes) => Problems): Problems {
+export function validatePolicy(
+  spec: PolicySpec,
+  features: Features,
+  checkOwn: (types: VariableTypes) => Problems,
+): Problems {
   const { matchConstraints: match, paramKind } = spec
   const base = policyVariableTypes(spec)
   const scope = variableScope(base)
-  const ofVariables = variableProblems(spec.variables ?? [], scope)
+  const ofVariables = variableProblems(spec.variables ?? [], scope, features)
   return collect(
     checkEnum('spec.failurePolicy', spec.failurePolicy, failurePolicies),
     paramKind && requireText('spec.paramKind.apiVersion', paramKind.apiVersion, apiVersionProblems),
@@ -69,7 +74,7 @@ export function validatePolicy(spec: PolicySpec, checkOwn: (types: VariableTypes
       requireText('spec.paramKind.kind', paramKind.kind, (kind) => dns1035LabelProblems(kind.toLowerCase())),
     !match?.resourceRules?.length && required(`spec.matchConstraints${match ? '.resourceRules' : ''}`),
     validateMatchResources('spec.matchConstraints', match),
-    validateMatchConditions(spec.matchConditions, 'spec.matchConditions', base),
+    validateMatchConditions(spec.matchConditions, 'spec.matchConditions', features, base),
     ofVariables.length > 0 ? ofVariables : checkOwn(scope.types),
   )
 }
@@ -102,13 +107,17 @@ function apiVersionProblems(apiVersion: string): readonly string[] {
   return [...(group === '' ? [] : dns1123SubdomainProblems(group)), ...dns1035LabelProblems(version)]
 }
 
-function variableProblems(variables: readonly Variable[], scope: VariableScope): Problems {
+function variableProblems(
+  variables: readonly Variable[],
+  scope: VariableScope,
+  features: Features,
+): Problems {
   return variables.flatMap(({ name, expression }, index) =>
     collect(
       requireText(`spec.variables[${index}].name`, name, (text) =>
         /^[_a-zA-Z]\w*$/.test(text) ? [] : ['name is not a valid CEL identifier'],
       ),
-      expressionProblems(expression ?? '', `spec.variables[${index}].expression`, () =>
+      expressionProblems(expression ?? '', `spec.variables[${index}].expression`, features, () =>
         scope.add({ name, expression }),
       ),
     ),

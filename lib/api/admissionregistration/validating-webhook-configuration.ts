@@ -18,6 +18,6 @@ export const validatingWebhookConfigurations = defineKind<ValidatingWebhookConfi
     withFields(configuration, {
       webhooks: mapList(configuration.webhooks, setWebhookDefaults),
     }),
-  validate: ({ webhooks }) => validateWebhooks(webhooks),
+  validate: ({ webhooks }, features) => validateWebhooks(webhooks, features),
   columns: webhookColumns(),
 })

@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/admissionregistration/{v1/defaults,validation/validation}.go.
  */
+import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import {
@@ -66,7 +67,7 @@ export function setWebhookDefaults<W extends ValidatingWebhook>(webhook: W): W {
   })
 }
 
-function validateWebhook(at: string, webhook: MutatingWebhook): Problems {
+function validateWebhook(at: string, webhook: MutatingWebhook, features: Features): Problems {
   return collect(
     requireText(`${at}.name`, webhook.name, (name) =>
       name.split('.').length < 3
@@ -83,12 +84,18 @@ function validateWebhook(at: string, webhook: MutatingWebhook): Problems {
     validateWebhookClient(`${at}.clientConfig`, webhook.clientConfig),
     validateLabelSelector(webhook.namespaceSelector, `${at}.namespaceSelector`),
     validateLabelSelector(webhook.objectSelector, `${at}.objectSelector`),
-    validateMatchConditions(webhook.matchConditions, `${at}.matchConditions`),
+    validateMatchConditions(webhook.matchConditions, `${at}.matchConditions`, features),
   )
 }
 
-export function validateWebhooks(webhooks: readonly MutatingWebhook[] | undefined): Problems {
-  return collect(checkEach('webhooks', webhooks, validateWebhook), checkUnique('webhooks', webhooks, 'name'))
+export function validateWebhooks(
+  webhooks: readonly MutatingWebhook[] | undefined,
+  features: Features,
+): Problems {
+  return collect(
+    checkEach('webhooks', webhooks, (at, webhook) => validateWebhook(at, webhook, features)),
+    checkUnique('webhooks', webhooks, 'name'),
+  )
 }
 
 interface Configuration {

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import { schemaExtent } from '../cel/schema-extent.ts'
 import type { Problems } from '../meta/field-checks.ts'
 import type { Schema } from './json-schema.ts'
@@ -70,6 +71,7 @@ function problemsOf(items: Schema, bounds: Schema): Problems {
     { type: 'object', properties: { list: { type: 'array', items, ...bounds } } },
     'schema',
     false,
+    defaultFeatures,
   )
   for (;;) {
     const step = steps.next()

@@ -3,6 +3,7 @@
  *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
+import type { Features } from '../features.ts'
 import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import type { ValidationRule } from '../types.ts'
 import { fieldPathSchema } from './field-path.ts'
@@ -16,13 +17,14 @@ export function ruleDefinitionProblems(
   schema: Schema,
   location: SchemaLocation,
   isBroken: boolean,
+  features: Features,
 ): readonly FieldError[] {
   const rules = schema['x-kubernetes-validations'] ?? []
   const at = (index: number) => `${location.path}.x-kubernetes-validations[${index}]`
   const problems = rules.flatMap((rule, index) => textProblems(rule, schema, at(index)))
   if (problems.length > 0 || isBroken) return problems
   return compiledRules(schema, location.level === 'root').flatMap((compiled, index) =>
-    compilerProblems(compiled, location, at(index)),
+    compilerProblems(compiled, location, at(index), features),
   )
 }
 
@@ -57,10 +59,11 @@ function compilerProblems(
   compiled: CompiledRule,
   location: SchemaLocation,
   path: string,
+  features: Features,
 ): readonly FieldError[] {
   const { rule, usesOldSelf } = compiled
-  const problem = compiled.problem ?? compiled.program?.portabilityProblem()
-  const messageProblem = compiled.messageProblem ?? compiled.message?.portabilityProblem()
+  const problem = compiled.problem ?? compiled.program?.portabilityProblem(features)
+  const messageProblem = compiled.messageProblem ?? compiled.message?.portabilityProblem(features)
   const problems: FieldError[] = []
   if (problem !== undefined) problems.push(invalidValue(`${path}.rule`, rule, problem))
   if (messageProblem !== undefined)

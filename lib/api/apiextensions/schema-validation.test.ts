@@ -1,9 +1,10 @@
 import t from 'tap'
+import { defaultFeatures } from '../features.ts'
 import type { Schema } from './json-schema.ts'
 import { schemaProblems } from './schema-validation.ts'
 
 function problemsOf(schema: Schema, hasStatus = false): readonly string[] {
-  const steps = schemaProblems(schema, 's', hasStatus)
+  const steps = schemaProblems(schema, 's', hasStatus, defaultFeatures)
   for (;;) {
     const step = steps.next()
     if (step.done === true) return step.value.map(({ field, message }) => `${field}: ${message}`)

@@ -9,6 +9,7 @@
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go,
  * pkg/apiserver/schema/{validation,complete}.go.
  */
+import type { Features } from '../features.ts'
 import { CelError } from '../cel/errors.ts'
 import { compilePattern } from '../cel/library/regex.ts'
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
@@ -41,6 +42,7 @@ export function* schemaProblems(
   schema: Schema,
   path: string,
   hasStatus: boolean,
+  features: Features,
 ): Generator<undefined, readonly FieldError[]> {
   const problems: FieldError[] = []
   if (hasStatus) {
@@ -73,7 +75,7 @@ export function* schemaProblems(
   for (const [part, location] of ruled) {
     yield
     const isBroken = problems.some(({ field }) => field.startsWith(location.path))
-    const ofRules = ruleDefinitionProblems(part, location, isBroken)
+    const ofRules = ruleDefinitionProblems(part, location, isBroken, features)
     problems.push(...ofRules)
     if (!isBroken && ofRules.length === 0) costs.push(...ruleCosts(part, location))
   }

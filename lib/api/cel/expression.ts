@@ -20,6 +20,8 @@ export type LoopKind =
 export interface Loop {
   readonly node: 'loop'
   readonly loop: LoopKind
+  /** The macro as it is spelled. */
+  readonly name: string
   readonly range: Expression
   /** One variable binds the list item or map key. Two bind the index or key, and the value. */
   readonly variables: readonly string[]

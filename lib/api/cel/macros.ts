@@ -47,7 +47,7 @@ export interface MethodCall {
   readonly position: number
 }
 
-function expandLoop(kind: LoopKind, { receiver, args, position }: MethodCall): Node | undefined {
+function expandLoop(kind: LoopKind, { name, receiver, args, position }: MethodCall): Node | undefined {
   const shape = loopShape(kind, args.length)
   const body = args.at(-1)
   if (shape === undefined || body === undefined) return undefined
@@ -56,7 +56,7 @@ function expandLoop(kind: LoopKind, { receiver, args, position }: MethodCall): N
     throw new SyntaxIssue(`duplicate variable name: ${variables[0]}`, args[1]?.position ?? position)
   }
   const filter = shape.hasFilter ? args.at(-2) : undefined
-  return { node: 'loop', loop: kind, range: receiver, variables, filter, body }
+  return { node: 'loop', loop: kind, name, range: receiver, variables, filter, body }
 }
 
 /**

@@ -27,8 +27,8 @@ export interface Program {
   readonly type: CelType
   /** The worst-case cost, given a size bound for all variables. */
   estimateCost(variable: Extent): number
-  /** The reason why Kubernetes would reject the expression, if any. */
-  portabilityProblem(): string | undefined
+  /** The reason why a release of Kubernetes would reject the expression as a new one, if any. */
+  portabilityProblem(release: { readonly minor: number }): string | undefined
   /** @throws CelError on a runtime error, CostError if the meter's limit is exceeded */
   evaluate(variables: Variables | ReadonlyMap<string, CelValue>, meter?: CostMeter): CelValue
 }
@@ -38,6 +38,8 @@ export interface CompileOptions {
   readonly variables: ReadonlyMap<string, CelType>
   /** The message types that the expression can construct. Defaults to none. */
   readonly messageTypes?: MessageTypes
+  /** The functions that Kubernetes offers only in this kind of expression, or earlier than in others. */
+  readonly extensions?: readonly string[]
   /** The allowed result types. Defaults to any type. `dyn` is always allowed. */
   readonly resultTypes?: readonly CelType[]
 }
@@ -90,8 +92,8 @@ export function compile(text: string, options: CompileOptions): Program {
     text,
     type,
     estimateCost: (variable) => estimateCost(expression, inferred, variable),
-    portabilityProblem() {
-      const issues = portabilityIssues(inferred, (constant) =>
+    portabilityProblem({ minor }) {
+      const issues = portabilityIssues(inferred, { minor, extensions: options.extensions }, (constant) =>
         new Evaluator({ functions, meter: new CostMeter(Infinity) }).run(constant, () => undefined),
       )
       return issues.length === 0 ? undefined : `compilation failed: ${new CompileError(text, issues).message}`

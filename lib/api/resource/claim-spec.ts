@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/resource/validation/validation.go.
  */
+import type { Features } from '../features.ts'
 import {
   checkCount,
   checkEach,
@@ -65,7 +66,11 @@ function withAmount<T extends ExactDeviceRequest>(request: T): T {
   })
 }
 
-export function claimSpecProblems(field: string, { devices = {} }: ResourceClaimSpec): Problems {
+export function claimSpecProblems(
+  field: string,
+  { devices = {} }: ResourceClaimSpec,
+  features: Features,
+): Problems {
   const at = `${field}.devices`
   const { requests, constraints, config } = devices
   return collect(
@@ -73,7 +78,7 @@ export function claimSpecProblems(field: string, { devices = {} }: ResourceClaim
       checkCount(`${at}.${list}`, devices[list], claimDevicesMax),
     ),
     checkUnique(`${at}.requests`, requests, 'name'),
-    checkEach(`${at}.requests`, requests, requestProblems),
+    checkEach(`${at}.requests`, requests, (at, request) => requestProblems(at, request, features)),
     checkEach(
       `${at}.constraints`,
       constraints,
@@ -94,30 +99,34 @@ export function claimSpecProblems(field: string, { devices = {} }: ResourceClaim
   )
 }
 
-function requestProblems(at: string, { name, exactly, firstAvailable = [] }: DeviceRequest): Problems {
+function requestProblems(
+  at: string,
+  { name, exactly, firstAvailable = [] }: DeviceRequest,
+  features: Features,
+): Problems {
   const text = 'exactly one of `exactly` or `firstAvailable` is required'
   const field = `${at}.firstAvailable`
   return collect(
     requireText(`${at}.name`, name, dns1123LabelProblems),
     !exactly && firstAvailable.length === 0 && required(at, text),
     exactly && firstAvailable.length > 0 && invalidValue(at, null, `${text}, but multiple fields are set`),
-    exactly && exactProblems(`${at}.exactly`, exactly),
+    exactly && exactProblems(`${at}.exactly`, exactly, features),
     checkCount(field, firstAvailable, alternativesMax),
     checkUnique(field, firstAvailable, 'name'),
     checkEach(field, firstAvailable, (path, alternative) =>
       collect(
         requireText(`${path}.name`, alternative.name, dns1123LabelProblems),
-        exactProblems(path, alternative),
+        exactProblems(path, alternative, features),
       ),
     ),
   )
 }
 
-function exactProblems(at: string, request: ExactDeviceRequest): Problems {
+function exactProblems(at: string, request: ExactDeviceRequest, features: Features): Problems {
   const { allocationMode, count } = request
   return collect(
     requireText(`${at}.deviceClassName`, request.deviceClassName, dns1123SubdomainProblems),
-    selectorProblems(`${at}.selectors`, request.selectors),
+    selectorProblems(`${at}.selectors`, request.selectors, features),
     checkEnum(`${at}.allocationMode`, allocationMode, ['All', 'ExactCount']),
     allocationMode === 'All'
       ? count !== undefined &&

@@ -1,4 +1,5 @@
 /** DeviceClass (resource.k8s.io/v1): selectors and configuration that requests for a sort of device share. */
+import type { Features } from '../features.ts'
 import { isExtended } from '../core/resource-validation.ts'
 import { ageColumn, nameColumn } from '../meta/columns.ts'
 import { checkCount, checkEach, collect, type Problems } from '../meta/field-checks.ts'
@@ -18,10 +19,10 @@ function isExtendedResource(name: string): boolean {
   )
 }
 
-function validate({ spec }: DeviceClass): Problems {
+function validate({ spec }: DeviceClass, features: Features): Problems {
   const name = spec.extendedResourceName
   return collect(
-    selectorProblems('spec.selectors', spec.selectors),
+    selectorProblems('spec.selectors', spec.selectors, features),
     checkCount('spec.config', spec.config, claimDevicesMax),
     checkEach('spec.config', spec.config, configProblems),
     name !== undefined &&

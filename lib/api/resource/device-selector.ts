@@ -6,9 +6,11 @@
 import type { Extent } from '../cel/call-estimate.ts'
 import { CompileError } from '../cel/errors.ts'
 import { quantityType, quantityValue, readSemver } from '../cel/library/amounts.ts'
+import { semverFunctions } from '../cel/portability.ts'
 import { compile, costPerCallMax, type Program } from '../cel/program.ts'
 import { bool, dyn, int, mapOf, objectOf, opaque, string } from '../cel/types.ts'
 import { CelMap, type CelValue, fromJson, type MapKey } from '../cel/values.ts'
+import type { Features } from '../features.ts'
 import { checkCount, checkEach, checkLength, collect, type Problems } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { parseQuantity } from '../meta/quantity.ts'
@@ -27,7 +29,12 @@ const deviceType = objectOf('kubernetes.DRADevice', {
 
 /** @throws CompileError */
 export function compileSelector(expression: string): Program {
-  return compile(expression, { variables: new Map([['device', deviceType]]), resultTypes: [bool] })
+  const extensions = ['cel.bind', ...semverFunctions]
+  return compile(expression, {
+    variables: new Map([['device', deviceType]]),
+    resultTypes: [bool],
+    extensions,
+  })
 }
 
 /**
@@ -62,21 +69,30 @@ function attributeValue(attribute: DeviceAttribute): CelValue {
     : fromJson(attribute.int, int)
 }
 
-export function selectorProblems(field: string, selectors: readonly DeviceSelector[] | undefined): Problems {
+export function selectorProblems(
+  field: string,
+  selectors: readonly DeviceSelector[] | undefined,
+  features: Features,
+): Problems {
   return collect(
     checkCount(field, selectors, selectorsMax),
     checkEach(field, selectors, (at, { cel }) =>
-      cel ? expressionProblems(`${at}.cel.expression`, cel.expression ?? '') : [required(`${at}.cel`)],
+      cel
+        ? expressionProblems(`${at}.cel.expression`, cel.expression ?? '', features)
+        : [required(`${at}.cel`)],
     ),
   )
 }
 
-function expressionProblems(field: string, expression: string): Problems {
+function expressionProblems(field: string, expression: string, features: Features): Problems {
   const tooLong = checkLength(field, expression, expressionBytesMax)
   if (tooLong.length > 0) return tooLong
   try {
     const program = compileSelector(expression)
+    // A template that an earlier release has stored must still give valid claims.
+    const problem = features.isLenient ? undefined : program.portabilityProblem(features)
     return collect(
+      problem !== undefined && invalidValue(field, expression, problem),
       program.estimateCost(deviceExtent) > costPerCallMax &&
         forbiddenField(field, 'too complex, exceeds cost limit'),
     )

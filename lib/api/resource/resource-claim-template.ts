@@ -1,4 +1,5 @@
 /** ResourceClaimTemplate (resource.k8s.io/v1): gives each pod that names it a claim of its own. */
+import type { Features } from '../features.ts'
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { ageColumn, nameColumn } from '../meta/columns.ts'
 import { collect, forbidFields, type Problems } from '../meta/field-checks.ts'
@@ -24,12 +25,12 @@ const notCopied: readonly (keyof ObjectMeta)[] = [
   'uid',
 ]
 
-function validate({ spec: { metadata, spec } }: ResourceClaimTemplate): Problems {
+function validate({ spec: { metadata, spec } }: ResourceClaimTemplate, features: Features): Problems {
   return collect(
     labelProblems(metadata?.labels, 'spec.metadata.labels'),
     annotationProblems(metadata?.annotations, 'spec.metadata.annotations'),
     forbidFields('spec.metadata', metadata, notCopied, 'cannot be set'),
-    claimSpecProblems('spec.spec', spec),
+    claimSpecProblems('spec.spec', spec, features),
   )
 }
 

@@ -171,7 +171,7 @@ export const resourceClaims = defineKind<Claim>({
   statusKeeps: allMetadata,
   setDefaults,
   prepareForStatusUpdate,
-  validate: ({ spec }) => claimSpecProblems('spec', spec),
+  validate: ({ spec }, features) => claimSpecProblems('spec', spec, features),
   // The spec is immutable, so its selectors need not be compiled again.
   judgesChanges: true,
   validateUpdate: (next, previous) => immutableProblems(next.spec, previous.spec, 'spec'),

@@ -93,11 +93,14 @@ const quantities: readonly Overload[] = [
     run: (text) => isReadable(() => readQuantity(text)),
     cost: traversalCost(),
   }),
-  memberFunction('sign', {
-    parameters: quantityType,
-    result: 'int',
-    run: (value) => BigInt(compareQuantities(quantityOfValue(value), quantityOf(0))),
-  }),
+  // Kubernetes documents the second form, but has only the first.
+  ...[globalFunction, memberFunction].map((declare) =>
+    declare('sign', {
+      parameters: quantityType,
+      result: 'int',
+      run: (value) => BigInt(compareQuantities(quantityOfValue(value), quantityOf(0))),
+    }),
+  ),
   memberFunction('isInteger', {
     parameters: quantityType,
     result: 'bool',
