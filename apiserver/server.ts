@@ -6,6 +6,7 @@
  */
 import { servedKinds } from '../lib/api/catalog.ts'
 import { defaultFeatures } from '../lib/api/features.ts'
+import type { GroupVersionKind } from '../lib/api/meta/schema.ts'
 import { createZPages } from '../lib/api/z-pages.ts'
 import { messageOf } from '../lib/platform/assert.ts'
 import { sleep } from '../lib/platform/clock.ts'
@@ -61,7 +62,7 @@ import { ObjectStorage } from './storage/object-storage.ts'
 import { RevisionReader } from './storage/revision-reader.ts'
 import { createTransformer, type ValueTransformer } from './storage/value-transformer.ts'
 import { serveUpgrade } from './subresources/upgrade.ts'
-import { withCurrentApis } from './unknown-apis.ts'
+import { resourceOfKind, withCurrentApis } from './unknown-apis.ts'
 import { isInstalled, serveResource } from './resource-route.ts'
 import { serviceResolver } from './webhooks/service-address.ts'
 import { WebhookClient } from './webhooks/webhook-client.ts'
@@ -209,7 +210,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
     storedBoundObjects(storage),
   )
   const random = platform.random.fork('registry')
-  const hooks = createHooks({ ...config, storage, clock, random, log: platform.log })
+  const hooks = createHooks({ ...config, features, storage, clock, random, log: platform.log })
   const { signal } = tasks
   const authentication = createAuthentication(
     { ...platform, storage, serviceAccounts: tokens, apiAudiences: tokens.audiences, signal },
@@ -220,13 +221,14 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
   const resolve = serviceResolver({ storage, cachers }, random)
   const webhooks = new WebhookClient({ network: platform.network, clock, resolve })
   const looks = { features, storage, cachers, clock, random, rbac, authorizer, options: config.admission }
-  const admission = createAdmission({ ...looks, kinds, webhooks, log: platform.log, metrics })
+  const findResource = (kind: GroupVersionKind) => resourceOfKind(parts, kind, signal)
+  const admission = createAdmission({ ...looks, kinds, findResource, webhooks, log: platform.log, metrics })
   const dial = (tls: Partial<TlsIdentity>): HttpClient =>
     platform.network.httpClient({ tls, connectTimeoutMs: kubeletConnectTimeoutMs })
   const leases = new EventLeases(clock, store)
   const registry = { features, clock, random, storage, cachers, leases, admission, hooks }
   const sources = { storage, revisions, cachers }
-  return {
+  const parts: Parts = {
     platform,
     config,
     features,
@@ -250,6 +252,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
     peers: { canAllFence: true },
     health: new HealthRecord(metrics.another()),
   }
+  return parts
 }
 
 function startSigner(

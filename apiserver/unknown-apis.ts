@@ -2,24 +2,49 @@
  * A client takes a 404 to mean that its object was deleted. So before a request for an unknown API is routed,
  * this replica catches up with the store's CRDs and APIServices. If it cannot, the request fails with 5xx.
  */
+import type { Resource } from '../lib/api/kind.ts'
+import type { GroupVersionKind } from '../lib/api/meta/schema.ts'
 import { apiOfPath } from './aggregation/remote-api.ts'
 import type { Parts } from './parts.ts'
 import type { Exchange } from './pipeline/exchange.ts'
 import type { RequestInfo } from './pipeline/request-info.ts'
+import { isInstalled } from './resource-route.ts'
 
 export function withCurrentApis<R>(
   parts: Parts,
   route: (exchange: Exchange) => Promise<R>,
 ): (exchange: Exchange) => Promise<R> {
-  const { aggregator, customResources } = parts
-  const catchUp = ({ signal }: Exchange) =>
-    Promise.all([customResources.catchUp(signal), aggregator.catchUp(signal)])
   return (exchange) =>
-    isOfUnknownApi(parts, exchange.info) ? catchUp(exchange).then(() => route(exchange)) : route(exchange)
+    isOfUnknownApi(parts, exchange.info)
+      ? catchUp(parts, exchange.signal).then(() => route(exchange))
+      : route(exchange)
+}
+
+/** Finds a built-in, custom or aggregated kind. A miss is confirmed. */
+export async function resourceOfKind(
+  parts: Parts,
+  wanted: GroupVersionKind,
+  signal: AbortSignal,
+): Promise<Resource | undefined> {
+  const { group, version, kind } = wanted
+  const find = (): Resource | undefined => {
+    const remote = parts.aggregator
+      .discovered()
+      .find(({ api }) => api.group === group && api.version === version)
+    const found = remote?.resources?.resources.find((one) => one.kind === kind && !one.name.includes('/'))
+    return found
+      ? { ...wanted, resource: found.name, namespaced: found.namespaced }
+      : parts.kinds.findByGvk(group, version, kind)
+  }
+  return find() ?? (await catchUp(parts, signal).then(find))
+}
+
+function catchUp({ aggregator, customResources }: Parts, signal: AbortSignal): Promise<unknown> {
+  return Promise.all([customResources.catchUp(signal), aggregator.catchUp(signal)])
 }
 
 function isOfUnknownApi({ kinds, aggregator }: Parts, info: RequestInfo): boolean {
-  if (info.isResource && kinds.find(info.group, info.version, info.resource)) return false
+  if (info.isResource && isInstalled({ kinds }, info)) return false
   const api = aggregator.find(info.path) ? undefined : apiOfPath(info.path)
   if (api === undefined) return false
   const isLocal = kinds

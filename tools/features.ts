@@ -7,7 +7,7 @@ export interface Feature {
   readonly missing?: string
 }
 
-/** kube-apiserver's default plugins in its order, plus the commonly enabled NodeRestriction. */
+/** kube-apiserver's default plugins in its order, with NodeRestriction, and then its optional ones. */
 export const admissionPlugins: readonly Feature[] = [
   { name: 'NamespaceLifecycle', test: ['apiserver/server.test.ts', 'a terminating namespace'] },
   { name: 'LimitRanger', test: ['apiserver/admission/limit-ranger.test.ts', 'pod constraints apply'] },
@@ -50,6 +50,25 @@ export const admissionPlugins: readonly Feature[] = [
     test: ['apiserver/admission/webhooks/webhooks.test.ts', 'denials of writes'],
   },
   { name: 'ResourceQuota', test: ['test/upstream/requests.yaml', 'scoped-quota:'] },
+  { name: 'AlwaysPullImages', test: ['apiserver/admission/admission.test.ts', 'AlwaysPullImages'] },
+  {
+    name: 'DenyServiceExternalIPs',
+    test: ['apiserver/admission/admission.test.ts', 'DenyServiceExternalIPs'],
+  },
+  {
+    name: 'OwnerReferencesPermissionEnforcement',
+    test: ['test/upstream/owner-permissions.test.ts', 'the same permissions'],
+  },
+  { name: 'AlwaysAdmit' },
+  { name: 'AlwaysDeny' },
+  { name: 'EventRateLimit' },
+  { name: 'ExtendedResourceToleration' },
+  { name: 'ImagePolicyWebhook' },
+  { name: 'LimitPodHardAntiAffinityTopology' },
+  { name: 'NamespaceAutoProvision' },
+  { name: 'NamespaceExists' },
+  { name: 'PodNodeSelector' },
+  { name: 'PodTolerationRestriction' },
 ]
 
 export const access: readonly Feature[] = [

@@ -44,7 +44,7 @@ const defaultPlugins = [
   'ValidatingAdmissionWebhook',
 ]
 /** Plugins that are disabled by default. */
-const optionalPlugins = ['AlwaysPullImages', 'DenyServiceExternalIPs']
+const optionalPlugins = ['AlwaysPullImages', 'DenyServiceExternalIPs', 'OwnerReferencesPermissionEnforcement']
 
 /** The plugins that flags can enable or disable. */
 export const admissionPluginNames: readonly string[] = [...defaultPlugins, ...optionalPlugins].sort()

@@ -154,7 +154,7 @@ void t.test('upstream plugins can be enabled and disabled by name', async (t) =>
   const own = ['DeviceAccess', 'ObjectWarnings', 'ParameterAccess', 'RbacEscalation']
   t.same(names.filter((name) => !own.includes(name)).sort(), admissionPluginNames)
   const without = { ...parts, options: { disabled: ['Priority'] } }
-  t.same(admissionPlugins(without).length, names.length - 3)
+  t.same(admissionPlugins(without).length, names.length - 4)
 })
 
 void t.test('pod creation waits briefly for the default ServiceAccount', async (t) => {

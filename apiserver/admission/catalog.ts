@@ -4,7 +4,6 @@ import type { Clock } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { Metrics } from '../../lib/platform/metrics.ts'
 import type { Random } from '../../lib/platform/random.ts'
-import type { Authorizer } from '../authz/authorizer.ts'
 import type { RbacAuthorizer } from '../authz/rbac.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import type { KindRegistry } from '../kind-registry.ts'
@@ -27,6 +26,7 @@ import { pluginTimer } from './measured-plugins.ts'
 import { namespaceLifecycle } from './namespace-lifecycle.ts'
 import { nodeRestriction } from './node-restriction.ts'
 import { objectWarnings } from './object-warnings.ts'
+import { type OwnerParts, ownerReferencesPermissionEnforcement } from './owner-references.ts'
 import { parameterAccess } from './parameter-access.ts'
 import { persistentVolumeClaimResize } from './persistent-volume-claim-resize.ts'
 import { type Admission, admissionChain, type AdmissionPlugin } from './plugin.ts'
@@ -46,13 +46,12 @@ import { mutatingWebhooks } from './webhooks/mutating.ts'
 import { validatingWebhooks } from './webhooks/validating.ts'
 
 /** The dependencies of the plugins. */
-export interface AdmissionParts {
+export interface AdmissionParts extends OwnerParts {
   readonly features: Features
   readonly storage: ObjectStorage
   readonly cachers: CacherSet
   readonly clock: Clock
   readonly rbac: RbacAuthorizer
-  readonly authorizer: Authorizer
   readonly random: Random
   readonly kinds: KindRegistry
   readonly webhooks: WebhookClient
@@ -78,6 +77,7 @@ export function admissionPlugins(parts: AdmissionParts): readonly AdmissionPlugi
     defaultTolerationSeconds(options),
     defaultStorageClass(parts),
     storageObjectInUseProtection(),
+    ownerReferencesPermissionEnforcement(parts),
     persistentVolumeClaimResize(parts),
     runtimeClass(parts),
     certificateApproval(parts),

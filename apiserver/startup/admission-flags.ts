@@ -18,7 +18,7 @@ export function addAdmissionFlags(command: Command): Command {
   return command
     .option(
       '--enable-admission-plugins <name,…>',
-      'additional plugins to enable: AlwaysPullImages, DenyServiceExternalIPs',
+      'additional plugins to enable: AlwaysPullImages, DenyServiceExternalIPs, OwnerReferencesPermissionEnforcement',
       plugins,
       [],
     )

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { type KubernetesVersion, oldestVersion } from '../../lib/api/features.ts'
 import { formatOutcomes } from './outcome-file.ts'
 import { outcomeOf } from './outcome.ts'
+import { ownerOutcomes } from './owner-permissions.ts'
 import { requestOutcomes } from './requests.ts'
 import { startUpstream } from './servers.ts'
 import { outcomesPath, readOutcomes, subjectsOf, topics } from './subjects.ts'
@@ -21,6 +22,7 @@ export async function recordResponses(version: KubernetesVersion, wanted: readon
   // Upstream's admission plugins read from informers, and nothing tells when those have caught up.
   const sendPaced: Send = (...request) => server.wait(200).then(() => server.send(...request))
   if (isWanted('requests')) record('requests', await requestOutcomes(sendPaced))
+  if (isWanted('owners')) record('owners', await ownerOutcomes(server))
   for (const topic of topics().filter(isWanted)) {
     const outcomes = new Map<string, string>()
     for (const subject of subjectsOf(topic, version))

@@ -29,6 +29,9 @@ export function featuresOf(version: KubernetesVersion, isLenient = false): Featu
   return resolveFeatures({ version, isLenient, gates: { MutatingAdmissionPolicy: true } })
 }
 
+/** It is off by default, and changes nothing for an administrator. */
+const ownerPlugin = 'OwnerReferencesPermissionEnforcement'
+
 export const runtimeConfig = { 'admissionregistration.k8s.io/v1alpha1': true }
 
 export async function startSkedia(features: Features, ...disabledPlugins: string[]): Promise<Server> {
@@ -36,7 +39,7 @@ export async function startSkedia(features: Features, ...disabledPlugins: string
   await world.start('a1', {
     features,
     runtimeConfig,
-    admission: { disabled: ['ServiceAccount', ...disabledPlugins] },
+    admission: { enabled: [ownerPlugin], disabled: ['ServiceAccount', ...disabledPlugins] },
   })
   return {
     async send(method, path, body, sent = {}) {
@@ -69,6 +72,7 @@ export async function startUpstream(version: KubernetesVersion): Promise<Server>
   const dir = `${tmpdir()}/skedia-upstream`
   const flags = [
     '--allow-privileged',
+    `--enable-admission-plugins=${ownerPlugin}`,
     `--emulated-version=${version}`,
     '--feature-gates=MutatingAdmissionPolicy=true',
     // When 1.36 emulates an earlier release, this plugin waits for a version that is not served.
