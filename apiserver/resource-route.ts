@@ -6,6 +6,7 @@ import type { Verb } from '../lib/api/kind.ts'
 import { extend } from '../lib/platform/collections/extend.ts'
 import type { HttpResponse } from '../lib/platform/network.ts'
 import { serveComponentStatuses } from './component-statuses.ts'
+import { SchemaOutdated, withCurrentSchema } from './custom-resources/current-schema.ts'
 import { recordDeprecatedUse } from './endpoints/server-metrics.ts'
 import { withPresence } from './leadership/presence.ts'
 import type { Exchange } from './pipeline/exchange.ts'
@@ -25,20 +26,30 @@ import { updateVerb } from './verbs/update.ts'
 import { watchObjects } from './verbs/watch.ts'
 
 /** @throws ApiError 404, 405 and whatever the verb throws */
-export async function serveResource(parts: Parts, exchange: Exchange): Promise<HttpResponse> {
-  const { info } = exchange
+export function serveResource(parts: Parts, exchange: Exchange): Promise<HttpResponse> {
+  const { group, version, resource } = exchange.info
+  const kind = parts.kinds.find(group, version, resource)
+  return kind && parts.customResources.storedDefinitionOf(kind)
+    ? withCurrentSchema(parts, exchange, (attempt) => serveKind(parts, attempt))
+    : serveKind(parts, exchange)
+}
+
+async function serveKind(parts: Parts, exchange: Exchange): Promise<HttpResponse> {
+  const { info, parents = parts.storage.parents() } = exchange
   const kind = parts.kinds.find(info.group, info.version, info.resource)
   if (!kind) throw pageNotFound()
   if (kind.namespaced && info.namespace === '' && !isCrossNamespace(info.verb))
     throw info.name === '' ? methodNotSupported(kind, info.verb) : pageNotFound()
   if (!kind.namespaced && info.namespace !== '' && !isNamespaceItself(info)) throw pageNotFound()
-  const request = extend(exchange, { kind })
+  const request = extend(exchange, { kind, parents })
   if (kind.deprecation !== undefined && parts.features.minor >= (kind.deprecatedSince ?? 0)) {
     exchange.warnings.push(kind.deprecation)
     recordDeprecatedUse(parts.platform.metrics, kind)
   }
   if (info.subresource !== '') return await serveSubresource(parts, request)
-  if (!kind.verbs.some((verb) => verb === info.verb) || isMisplaced(info))
+  // The registry refuses such a create, like that of an apply.
+  const isLateCreate = kind.isTerminating && info.verb === 'create'
+  if (!(isLateCreate || kind.verbs.some((verb) => verb === info.verb)) || isMisplaced(info))
     throw methodNotSupported(kind, info.verb)
   if (kind.definition === componentStatuses.definition) return await serveComponentStatuses(parts, request)
   if (kind.group === metricsGroup) return await serveResourceMetrics(parts, request)
@@ -137,6 +148,7 @@ async function listVerb(parts: Parts, request: ResourceExchange): Promise<HttpRe
   const options = parseListOptions(info.query, false)
   const selection = parseSelection(kind, info.namespace, info.query)
   const list = await listObjects(parts, { kind, selection, options, signal })
+  if (await request.isOutdated?.(list.objects)) throw new SchemaOutdated()
   const omitsItemTypes = !parts.features.isLenient && request.kind.schema === undefined
   return await listResponse(parts.platform.clock, { ...context, omitsItemTypes }, list, request.toYaml)
 }

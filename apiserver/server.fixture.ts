@@ -127,18 +127,20 @@ export class ServerWorld {
 
   /** Sends a request and reads the whole response. Objects are sent as JSON. */
   async call(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<Reply> {
+    return await this.settle(this.send(method, path, body, options))
+  }
+
+  /** Like `call`, but does not advance the simulation. */
+  async send(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<Reply> {
     const text = typeof body === 'string' ? body : stringifyJson(body)
-    const reply = async (): Promise<Reply> => {
-      const response = await this.#client(options).request({
-        method,
-        url: `https://${options.server ?? 'a1'}:6443${path}`,
-        headers: { 'content-type': 'application/json', ...options.headers },
-        ...(body === undefined ? {} : { body: text }),
-      })
-      const received = await readAllText(response.body, { sizeBytesMax: Infinity })
-      return { status: response.status, headers: response.headers, text: received, json: parse(received) }
-    }
-    return await this.settle(reply())
+    const response = await this.#client(options).request({
+      method,
+      url: `https://${options.server ?? 'a1'}:6443${path}`,
+      headers: { 'content-type': 'application/json', ...options.headers },
+      ...(body === undefined ? {} : { body: text }),
+    })
+    const received = await readAllText(response.body, { sizeBytesMax: Infinity })
+    return { status: response.status, headers: response.headers, text: received, json: parse(received) }
   }
 
   #client(options: CallOptions): HttpClient {

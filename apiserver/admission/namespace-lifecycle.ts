@@ -1,6 +1,6 @@
 /**
  * NamespaceLifecycle rejects creates in missing or terminating namespaces, and protects the system namespaces
- * from deletion.
+ * from deletion. The namespace becomes a parent of the write, so that the check still holds at the commit.
  * Source: k8s.io/apiserver pkg/admission/plugin/namespace/lifecycle.
  */
 import { namespaces } from '../../lib/api/core/namespace.ts'
@@ -9,7 +9,8 @@ import { forbidden, namespaceTerminating, notFound } from '../../lib/api/meta/st
 import type { KubeObject } from '../../lib/api/kind.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { objectKey } from '../storage/keys.ts'
-import { findObject, type Lookup } from './lookup.ts'
+import type { StoredObject } from '../storage/stored-object.ts'
+import type { Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const undeletable = new Set(['default', 'kube-system', 'kube-public'])
@@ -34,13 +35,19 @@ export function namespaceLifecycle(lookup: Lookup): AdmissionPlugin {
 async function requireActiveNamespace(lookup: Lookup, attributes: Attributes): Promise<void> {
   const { kind, namespace } = attributes
   if (!kind.namespaced || accessReviews.has(kind.resource)) return
-  const cached = await findObject(lookup, namespaces, '', namespace)
-  if (!cached) throw notFound(namespaces, namespace)
-  if (!isTerminating(cached)) return
-  sometimes('admission: a create finds its namespace terminating')
-  const stored = await lookup.storage.get(objectKey(namespaces, '', namespace))
+  const terminating = (stored: StoredObject) =>
+    isTerminating(stored.object()) ? namespaceTerminating(kind, attributes.name, namespace) : undefined
+  const refusalBy = (stored?: StoredObject) =>
+    stored ? terminating(stored) : notFound(namespaces, namespace)
+  const key = objectKey(namespaces, '', namespace)
+  const cacher = lookup.cachers.for(namespaces)
+  const cached = cacher.isReady ? cacher.get(key) : undefined
+  const stored = cached && !isTerminating(cached.object()) ? cached : await lookup.storage.get(key)
   if (!stored) throw notFound(namespaces, namespace)
-  if (isTerminating(stored.object())) throw namespaceTerminating(kind, attributes.name, namespace)
+  const refusal = terminating(stored)
+  sometimes('admission: a create finds its namespace terminating', refusal !== undefined)
+  if (refusal) throw refusal
+  attributes.parents?.add({ key, revision: stored.revision, isConfirmed: stored !== cached, refusalBy })
 }
 
 function isTerminating(namespace: KubeObject): boolean {

@@ -8,6 +8,7 @@ import type { CostListener, Kind, KubeObject, Resource } from '../../lib/api/kin
 import type { JsonObject } from '../../lib/api/meta/json.ts'
 import { extend } from '../../lib/platform/collections/extend.ts'
 import type { User } from '../authn/user.ts'
+import type { Parents } from '../storage/parents.ts'
 
 export type Operation = 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT'
 
@@ -35,6 +36,8 @@ export interface Attributes<T = KubeObject> {
   readonly onCost?: CostListener | undefined
   /** A plugin that writes must make that conditional on the leader's term too. */
   readonly term?: TermId | undefined
+  /** A plugin adds the objects that must still admit the write when it commits. */
+  readonly parents?: Parents | undefined
   /** Plugins append messages here to send them as `Warning` headers. */
   readonly warnings?: string[]
   /** Audit annotations. Undefined if the request is not audited. */

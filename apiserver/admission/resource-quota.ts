@@ -103,6 +103,8 @@ async function spendAll(
   const { operation, kind: subject, namespace, name: own } = attributes
   if (operation === 'CREATE' && (await lookup.storage.get(objectKey(subject, namespace, own))))
     throw alreadyExists(subject, own)
+  // So would one that must be served again, because its schema was out of date.
+  if (subject.storedForm) await attributes.parents?.confirm()
   for (const { name, stored } of found) await spend(lookup, attributes, { name, stored, charge })
 }
 

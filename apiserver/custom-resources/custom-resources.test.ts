@@ -177,7 +177,7 @@ void t.test('deleting a CRD deletes its instances and waits for their finalizers
   await world.world.run(1_000)
   t.equal((await world.call('GET', `${widgets}/free`)).status, 404)
   t.equal(conditionOf((await world.call('GET', path)).json, 'Terminating'), 'True')
-  t.equal((await world.call('POST', widgets, widget('new', { size: 1 }))).status, 405)
+  t.equal((await world.call('POST', widgets, widget('new', { size: 1 }))).status, 403)
   await world.call('PATCH', `${widgets}/held`, { metadata: { finalizers: null } }, merge)
   await world.world.run(1_000)
   t.equal((await world.call('GET', path)).status, 404)

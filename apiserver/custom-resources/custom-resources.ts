@@ -88,6 +88,15 @@ export class CustomResources {
     }
   }
 
+  /** Locates the version of the CRD that a kind was built from. Undefined for a built-in kind. */
+  storedDefinitionOf(kind: Kind): { readonly key: string; readonly revision: number } | undefined {
+    const name = `${kind.resource}.${kind.group}`
+    const known = kind.storedForm && this.#known.get(name)
+    return known && this.#hasInstances(known.definition)
+      ? { key: prefix + name, revision: known.revision }
+      : undefined
+  }
+
   /** Watches CRDs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#parts.platform

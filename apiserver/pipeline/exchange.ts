@@ -4,6 +4,7 @@ import type { HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
 import type { Lap } from '../../lib/platform/instrumentation/timeline.ts'
 import type { User } from '../authn/user.ts'
 import type { RequestInfo } from './request-info.ts'
+import type { Parents } from '../storage/parents.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
 export interface Exchange {
@@ -26,6 +27,10 @@ export interface Exchange {
   readonly lap?: Lap | undefined
   /** The target object, if it was already read from the store during this request. */
   readonly prefetched?: StoredObject | undefined
+  /** What the request's writes depend on. */
+  readonly parents?: Parents | undefined
+  /** For a custom resource: whether the objects must be read with a newer schema than that of the request. */
+  readonly isOutdated?: ((objects: readonly StoredObject[]) => Promise<boolean>) | undefined
 }
 
 /** Serves an authorized request. @throws ApiError */

@@ -11,10 +11,13 @@ import { fieldOf, isObject, withFields } from '../../lib/api/meta/json.ts'
 import { generateName } from '../../lib/api/meta/names.ts'
 import {
   alreadyExists,
+  ApiError,
   badRequest,
+  forbidden,
   generatedNameTaken,
   invalid,
   isAlreadyExists,
+  methodNotSupported,
 } from '../../lib/api/meta/status.ts'
 import { assert } from '../../lib/platform/assert.ts'
 import { StoreError } from '../../store/client/store-client.ts'
@@ -31,6 +34,8 @@ import { admitting, attributesOf, type WriteOutcome, type WriteScope, writtenOut
 
 /** Matches upstream's retry limit for `generateName`. */
 const nameAttemptsMax = 8
+/** Deleting a namespace and creating it again takes longer. */
+const slowAdmissionMs = 20
 
 /** @throws ApiError 400, 403, 409, 422; StoreError; OutcomeUnknown */
 export async function createObject(
@@ -56,6 +61,7 @@ export async function createOnce(
   scope: WriteScope,
   given: KubeObject,
 ): Promise<WriteOutcome | undefined> {
+  if (scope.kind.isTerminating) throw definitionTerminating(parts, scope, given.metadata.name ?? '')
   const { validated, withoutDefaults } = await prepareCreate(parts, scope, given)
   const prepared = await runCreateHook(parts, scope, validated)
   const written = withHook(prepared, async (object) => {
@@ -64,7 +70,7 @@ export async function createOnce(
     // A resourceVersion is refused after admission, as in kube-apiserver, but must not be charged to a quota.
     const isRefused = !scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? '')
     const judged = isRefused ? { ...scope, dryRun: true } : scope
-    await admitting(scope, () => parts.admission.validate(createAttributes(judged, shown)))
+    await admittingNew(parts, scope, () => parts.admission.validate(createAttributes(judged, shown)))
     if (isRefused) throw badRequest('resourceVersion should not be set on objects to be created')
     const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
     return { stored, isWritten: stored !== undefined }
@@ -75,10 +81,17 @@ export async function createOnce(
     throw error
   })
   if (scope.dryRun) {
+    await scope.parents?.confirm()
     const key = objectKey(scope.kind, scope.namespace, prepared.object.metadata.name)
     return (await parts.storage.get(key)) ? undefined : { object: prepared.object, created: true }
   }
   return stored && (await writtenOutcome(scope.kind, stored, true))
+}
+
+function definitionTerminating({ features }: RegistryParts, { kind }: WriteScope, name: string): ApiError {
+  const message = 'create not allowed while custom resource definition is terminating'
+  if (features.minor >= 34) return forbidden(kind, name, message)
+  return new ApiError({ ...methodNotSupported(kind, 'create').status, message })
 }
 
 async function prepareCreate(
@@ -93,7 +106,8 @@ async function prepareCreate(
   })
   const requested = recordManager(parts, scope, undefined, defaulted(parts.hooks, kind, placed, features))
   const admitted =
-    (await admitting(scope, () => parts.admission.mutate(createAttributes(scope, requested)))) ?? requested
+    (await admittingNew(parts, scope, () => parts.admission.mutate(createAttributes(scope, requested)))) ??
+    requested
   const filled = fillSystemFields(parts, kind, ensureNamespace(scope, admitted))
   const prepared = kind.prepareForCreate(gated(features, scope, filled), features)
   const object = defaulted(parts.hooks, kind, prepared)
@@ -106,6 +120,16 @@ async function prepareCreate(
     throw invalid({ group: kind.group, resource: kind.kind }, object.metadata.name ?? '', problems)
   assert(isIdentified(object), 'a new object passed validation without a name or uid')
   return { validated: object, withoutDefaults: removerOfDefaults(prepared.status, object.status) }
+}
+
+/**
+ * At the commit, a parent that was replaced during the request looks like one that a stale cache had missed.
+ * Only the first refuses the write, so a slow admission finds out meanwhile which parents exist.
+ */
+function admittingNew<T>({ clock }: RegistryParts, scope: WriteScope, phase: () => Promise<T>): Promise<T> {
+  // A refusal is thrown again by the write.
+  const timer = clock.setTimer(slowAdmissionMs, () => void scope.parents?.confirm().catch(() => {}))
+  return admitting(scope, phase).finally(() => timer.cancel())
 }
 
 /** Removes from a status what defaulting has added. A zero is not a default: Go always writes it. */
@@ -142,26 +166,21 @@ async function writeNew(
 ): Promise<StoredObject | undefined> {
   const key = objectKey(scope.kind, scope.namespace, object.metadata.name)
   const value = encodeForStore(await toStorage(scope.kind, object))
-  const lease = await leaseOf(parts, scope)
-  try {
-    const result = await parts.storage.put(key, value, 0, {
-      lease,
-      term: scope.term,
-      lap: scope.lap,
+  const { term, parents, lap } = scope
+  const put = async () =>
+    parts.storage.put(key, value, 0, {
+      lease: await leaseOf(parts, scope),
+      term,
+      parents,
+      lap,
       needsMargin: true,
     })
-    return result.outcome === 'written' ? result.object : undefined
-  } catch (error) {
+  const result = await put().catch((error: unknown) => {
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error
     parts.leases.forget(scope.kind.ttlSeconds ?? 0)
-    const result = await parts.storage.put(key, value, 0, {
-      lease: await leaseOf(parts, scope),
-      term: scope.term,
-      lap: scope.lap,
-      needsMargin: true,
-    })
-    return result.outcome === 'written' ? result.object : undefined
-  }
+    return put()
+  })
+  return result.outcome === 'written' ? result.object : undefined
 }
 
 /** Returns a store lease if the kind has a TTL. */

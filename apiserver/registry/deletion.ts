@@ -244,7 +244,11 @@ async function executePlan(
 ): Promise<DeleteOutcome | LostRace> {
   if (plan.action === 'remove') return await remove(parts, scope, key, stored)
   const value = encodeForStore(await toStorage(scope.kind, plan.object))
-  const result = await parts.storage.put(key, value, stored.revision, { term: scope.term })
+  const result = await parts.storage.put(key, value, stored.revision, {
+    term: scope.term,
+    parents: scope.parents,
+    beginsDeletion: true,
+  })
   if (result.outcome === 'stale') return { found: result.found }
   const object = await readStored(scope.kind, result.object)
   if (plan.action === 'mark') return { object, isGone: false }

@@ -4,6 +4,7 @@ import type { CostListener, Kind, KubeObject } from '../../lib/api/kind.ts'
 import type { Lap } from '../../lib/platform/instrumentation/timeline.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import type { User } from '../authn/user.ts'
+import type { Parents } from '../storage/parents.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { fromStorage, prepare } from './conversion.ts'
 
@@ -32,6 +33,8 @@ export interface WriteScope {
   readonly lap?: Lap | undefined
   /** The target object, if it was already read from the store during this request. */
   readonly prefetched?: StoredObject | undefined
+  /** The write commits only while these admit it. Unset for the apiserver's own writes. */
+  readonly parents?: Parents | undefined
 }
 
 /** The object that was stored, or that a dry run would have stored. */
@@ -56,6 +59,7 @@ export function attributesOf(
     warnings,
     annotations,
     onCost,
+    parents,
   }: WriteScope,
   write: Pick<Attributes, 'operation' | 'name' | 'object' | 'oldObject' | 'deleteOptions'>,
 ): Attributes {
@@ -71,6 +75,7 @@ export function attributesOf(
     warnings,
     annotations,
     onCost,
+    parents,
     ...write,
   }
 }

@@ -17,6 +17,7 @@ import { internalError, invalid } from '../../lib/api/meta/status.ts'
 import { type FieldError, invalidValue } from '../../lib/api/meta/field-error.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
 import type { ServicePort, ServiceSpec } from '../../lib/api/types.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { Random } from '../../lib/platform/random.ts'
@@ -55,6 +56,7 @@ interface Allocators {
 interface Ledger {
   readonly owner: Owner
   readonly dryRun: boolean
+  readonly parents: WriteScope['parents']
   readonly takenAddresses: Claim[]
   readonly takenPorts: Claim[]
 }
@@ -93,6 +95,7 @@ async function prepare(
       uid: next.metadata.uid,
     },
     dryRun: scope.dryRun,
+    parents: scope.parents,
     takenAddresses: [],
     takenPorts: [],
   }
@@ -159,10 +162,16 @@ async function allocate(
 ): Promise<string> {
   const range = allocators.ranges.find((one) => one.family === family)
   if (range === undefined) throw internalError(`no Service IP range for ${family}`)
-  const ranges = [range, ...(await addedRanges(allocators.parts.storage, family))]
-  return requested === ''
-    ? allocateRandomAddress(allocators, ledger, ranges)
-    : takeAddress(allocators, ledger, ranges, requested)
+  const added = await addedRanges(allocators.parts.storage, family)
+  const address = await (requested === ''
+    ? allocateRandomAddress(allocators, ledger, [range, ...added])
+    : takeAddress(allocators, ledger, [range, ...added], requested))
+  const parsed = defined(parseIpAddress(address), 'an allocated address')
+  const parent = isAllocatable(range, parsed)
+    ? undefined
+    : added.find((one) => isAllocatable(one, parsed))?.parent
+  if (parent) ledger.parents?.add(parent)
+  return address
 }
 
 async function takeAddress(

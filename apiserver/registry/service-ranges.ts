@@ -2,28 +2,43 @@
  * The addresses available to Services: the configured ranges plus ServiceCIDRs, minus reserved IPs.
  * Source: KEP-1880.
  */
-import { asKind } from '../../lib/api/meta/as-kind.ts'
 import { type IpFamily, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
+import { conflict } from '../../lib/api/meta/status.ts'
 import { ipAddresses, isOfService } from '../../lib/api/networking/ip-address.ts'
 import { defaultServiceCidrName, serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
 import type { Random } from '../../lib/platform/random.ts'
 import { kindPrefix, objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
+import type { Parent } from '../storage/parents.ts'
 import { addressAt, countOf, type IpRange, staticOffset } from './ip-range.ts'
 
 const randomAttemptsMax = 64
 
+/** A range of a ServiceCIDR. */
+interface AddedRange extends IpRange {
+  readonly parent: Parent
+}
+
 /** Returns the additional ranges from ServiceCIDRs that are not being deleted. @throws StoreError */
-export async function addedRanges(storage: ObjectStorage, family: IpFamily): Promise<readonly IpRange[]> {
+export async function addedRanges(storage: ObjectStorage, family: IpFamily): Promise<readonly AddedRange[]> {
   const { objects } = await storage.list({ prefix: kindPrefix(serviceCIDRs) })
-  return objects
-    .map((stored) => asKind('ServiceCIDR', stored.object()))
-    .filter(({ metadata }) => metadata.name !== defaultServiceCidrName && !metadata.deletionTimestamp)
-    .flatMap(({ spec }) => spec?.cidrs ?? [])
-    .flatMap((cidr) => {
+  return objects.flatMap((stored) => {
+    const { metadata, spec } = stored.objectOf(serviceCIDRs)
+    if (metadata.name === defaultServiceCidrName || metadata.deletionTimestamp) return []
+    const refusalBy: Parent['refusalBy'] = (current) =>
+      current && !current.object().metadata.deletionTimestamp
+        ? undefined
+        : conflict(
+            serviceCIDRs,
+            metadata.name,
+            "it was deleted after the Service's IP was allocated; try again",
+          )
+    const parent = { key: stored.key, revision: stored.revision, isConfirmed: true, refusalBy }
+    return (spec?.cidrs ?? []).flatMap((cidr) => {
       const block = parseIpBlock(cidr)
-      return block?.family === family ? [{ cidr, family, block }] : []
+      return block?.family === family ? [{ cidr, family, block, parent }] : []
     })
+  })
 }
 
 /** Whether a user-created IPAddress object reserves the address. @throws StoreError */

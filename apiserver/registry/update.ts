@@ -110,7 +110,10 @@ async function updateOnce(parts: RegistryParts, scope: WriteScope, attempt: Atte
       const swapped = await swap(parts, scope, attempt, object)
       return { ...swapped, isWritten: swapped.outcome !== undefined }
     })
-    return isSent ? result : ((await retryIfStale(parts, attempt)) ?? result)
+    if (isSent) return result
+    // An update can be a no-op only because an earlier schema has dropped a field.
+    const [retry] = await Promise.all([retryIfStale(parts, attempt), scope.parents?.confirm()])
+    return retry ?? result
   } catch (error) {
     const retry = !isSent && error instanceof ApiError && (await retryIfStale(parts, attempt))
     if (retry) return retry
@@ -278,6 +281,7 @@ async function swap(
   const result = await parts.storage.put(attempt.key, value, attempt.stored.revision, {
     lease,
     term: scope.term,
+    parents: scope.parents,
     lap: scope.lap,
     needsMargin: value.length > attempt.stored.value.length && !next.metadata.deletionTimestamp,
   })

@@ -24,6 +24,7 @@ import {
 import { TermGuard } from '../leadership/term-guard.ts'
 import { keyBytes } from './keys.ts'
 import { type CurrentObjects, readCurrentObjects } from './current-objects.ts'
+import { markerOperations, Parents } from './parents.ts'
 import { fromStore, StoredObject } from './stored-object.ts'
 import type { ValueTransformer } from './value-transformer.ts'
 import { type WriteFence, WriteFences } from './write-fences.ts'
@@ -61,12 +62,16 @@ export interface WriteConditions {
   readonly lease?: string | undefined
   /** The write applies only while this term lasts. */
   readonly term?: TermId | undefined
+  /** The write applies only while these admit it. */
+  readonly parents?: Parents | undefined
+  /** The write sets `deletionTimestamp`, which the writes in the object must notice. */
+  readonly beginsDeletion?: boolean
   /** The write must leave space below the store's size limit for the fields that a deletion adds. */
   readonly needsMargin?: boolean
   readonly lap?: Lap | undefined
 }
 
-interface Write extends WriteConditions {
+interface Write {
   readonly key: string
   readonly value: Uint8Array
   readonly expectedRevision: number
@@ -123,6 +128,11 @@ export class ObjectStorage {
     return { objects, revision: response.revision, more: response.more, count: response.count }
   }
 
+  /** An empty set, for one request. */
+  parents(): Parents {
+    return new Parents({ range: (request) => this.#store.range(request), get: (key) => this.get(key) })
+  }
+
   /** Reads all objects under a prefix at the current revision. @throws StoreError */
   present(prefix: string): Promise<CurrentObjects> {
     return readCurrentObjects(this.#store, prefix, { transformer: this.#transformer })
@@ -130,19 +140,20 @@ export class ObjectStorage {
 
   /**
    * Writes `value` if the key is at `expectedRevision`. Pass 0 to create the key.
-   * @throws StoreError; OutcomeUnknown; TermEnded
+   * @throws StoreError; OutcomeUnknown; TermEnded; the refusal of a parent
    */
   async put(
     key: string,
     value: Uint8Array,
     expectedRevision: number,
-    { lease, term, needsMargin, lap }: WriteConditions = {},
+    conditions: WriteConditions = {},
   ): Promise<WriteResult> {
-    const write = { key, value, expectedRevision, lease, term, needsMargin, lap }
+    const write = { key, value, expectedRevision }
     for (let tries = 0; tries < fencesMax; tries += 1) {
-      const result = await this.#fences.with((fence) => this.#put(write, fence))
+      const result = await this.#fences.with((fence) => this.#put(write, conditions, fence))
       sometimes('storage: a write is repeated because its fence has moved', result === undefined)
       if (result) return result
+      await conditions.parents?.confirm()
     }
     throw new StoreError(
       'unavailable',
@@ -150,9 +161,10 @@ export class ObjectStorage {
     )
   }
 
-  /** @returns undefined if only the fence prevented the write, as it does after a restart */
+  /** @returns undefined if only a parent prevented the write, or the fence, as it does after a restart */
   async #put(
-    { key, value, expectedRevision, lease, term, needsMargin, lap }: Write,
+    { key, value, expectedRevision }: Write,
+    { lease, term, parents, beginsDeletion, needsMargin, lap }: WriteConditions,
     fence: WriteFence,
   ): Promise<WriteResult | undefined> {
     const bytes = keyBytes(key)
@@ -162,9 +174,14 @@ export class ObjectStorage {
       compare: [
         { key: bytes, operator: '=', target: 'mod', value: expectedRevision },
         fence.compare,
+        ...(parents?.compares() ?? []),
         ...(needsMargin && sent.length > largeValueBytes ? [marginOf(key)] : []),
       ],
-      success: [{ type: 'put', key: bytes, value: sent, ...(lease ? { lease } : {}) }, fence.put],
+      success: [
+        { type: 'put', key: bytes, value: sent, ...(lease ? { lease } : {}) },
+        fence.put,
+        ...(beginsDeletion ? markerOperations(key, 'put') : []),
+      ],
       failure: [{ type: 'range', key: bytes, limit: 1 }, fence.read],
     })
     lap?.('store', response.succeeded ? response.revision : undefined)
@@ -213,7 +230,7 @@ export class ObjectStorage {
     const bytes = keyBytes(key)
     const { response, hadUnknown } = await this.#attempt(`deletion of ${key}`, term, {
       compare: [{ key: bytes, operator: '=', target: 'mod', value: expectedRevision }],
-      success: [{ type: 'delete', key: bytes }],
+      success: [{ type: 'delete', key: bytes }, ...markerOperations(key, 'delete')],
       failure: [{ type: 'range', key: bytes, limit: 1 }],
     })
     if (response.succeeded) return { outcome: 'deleted', revision: response.revision }

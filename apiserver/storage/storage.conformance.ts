@@ -1,6 +1,7 @@
 /** Storage conformance tests, run against Skedia's store (native protocol), etcd and the in-memory store. */
 import t, { type Test } from 'tap'
 import { withTermRecord } from '../../lib/api/coordination/leader-term.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import { prefixEnd, type StoreClient, StoreError } from '../../store/client/store-client.ts'
 import { compactOnce, compactRevKey } from './compactor.ts'
@@ -9,6 +10,7 @@ import { keyBytes } from './keys.ts'
 import { LossyStore } from './lossy-store.fixture.ts'
 import { ObjectStorage, OutcomeUnknown } from './object-storage.ts'
 import { RevisionReader } from './revision-reader.ts'
+import type { StoredObject } from './stored-object.ts'
 
 /** The store can be shared, but the test needs exclusive use of `prefix`. */
 export interface StorageUnderTest {
@@ -47,6 +49,7 @@ export function storageConformance(name: string, create: CreateStorage): void {
   lostResponses(test)
   fencedCreates(test)
   terms(test)
+  parents(test)
   maintenance(test)
 }
 
@@ -257,6 +260,64 @@ function terms(test: Declare): void {
     await t.rejects(storage.delete(key, await revision(), term), { code: 'E_TERM_ENDED' })
     t.equal(decoder.decode((await storage.get(key))?.value), '2')
   })
+}
+
+/** Creates a namespace, and returns the parents of a write that has seen it. */
+async function inNamespace({ store, storage }: World, name: string) {
+  const namespace = `/registry/namespaces/${name}`
+  const parents = storage.parents()
+  const refusalBy = (current: StoredObject | undefined) =>
+    current && decoder.decode(current.value) !== 'terminating' ? undefined : new Error('refused')
+  parents.add({
+    key: namespace,
+    revision: await store.put(namespace, 'active'),
+    isConfirmed: true,
+    refusalBy,
+  })
+  const terminate = async (other: ObjectStorage) => {
+    const revision = (await other.get(namespace))?.revision ?? 0
+    await other.put(namespace, bytes('terminating'), revision, { beginsDeletion: true })
+  }
+  return { namespace, parents, terminate }
+}
+
+function parents(test: Declare): void {
+  const otherOf = ({ under }: World) => new ObjectStorage(under.clock, under.client, `${under.prefix}other`)
+  test('a create succeeds although its parent changes before every transaction', async (t, world) => {
+    const { store, storage, key } = world
+    const { namespace, parents } = await inNamespace(world, 'busy')
+    store.beforeTxn = async () => void (await store.put(namespace, 'active'))
+    t.equal((await storage.put(key, bytes('x'), 0, { parents })).outcome, 'written')
+    t.equal(store.txnCount, 2)
+  })
+  for (const txn of [1, 2])
+    for (const change of ['terminating', 'removed', 'replaced'])
+      test(`a create is refused if its parent is ${change} just before transaction ${txn}`, async (t, world) => {
+        const { store, storage, key } = world
+        const { namespace, parents, terminate } = await inNamespace(world, `${change}-${txn}`)
+        store.beforeTxn = async () => {
+          if (store.txnCount < txn) await store.put(namespace, 'active')
+          else if (change === 'terminating') await terminate(otherOf(world))
+          else await store.remove(namespace)
+          if (store.txnCount === txn && change === 'replaced') await store.put(namespace, 'active')
+        }
+        await t.rejects(storage.put(key, bytes('x'), 0, { parents }), { message: 'refused' })
+        t.equal(await storage.get(key), undefined)
+      })
+  for (const fault of ['lose-before', 'lose-after'] as const)
+    test(`a parent that terminates after a ${fault} refuses only a create that was not applied`, async (t, world) => {
+      const { store, storage, key } = world
+      const { parents, terminate } = await inNamespace(world, fault)
+      store.faults.push(fault)
+      store.beforeTxn = async () => (store.txnCount === 2 ? terminate(otherOf(world)) : undefined)
+      const outcome = await storage.put(key, bytes('x'), 0, { parents }).then(
+        (result) => result.outcome,
+        (error: unknown) => messageOf(error),
+      )
+      await store.deliverLate?.()
+      const expected = fault === 'lose-after' ? ['written', true] : ['refused', false]
+      t.same([outcome, (await storage.get(key)) !== undefined], expected)
+    })
 }
 
 function maintenance(test: Declare): void {

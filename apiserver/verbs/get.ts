@@ -6,6 +6,7 @@ import { notFound } from '../../lib/api/meta/status.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
+import { SchemaOutdated } from '../custom-resources/current-schema.ts'
 import { prepare } from '../registry/conversion.ts'
 import { objectKey } from '../storage/keys.ts'
 import { objectResponse } from './encode.ts'
@@ -25,6 +26,7 @@ export async function getVerb(
     revision === undefined ? undefined : await freshObjects(parts, kind, revision, request.signal)
   const stored = cacher ? cacher.get(key) : await parts.storage.get(key)
   if (!stored) throw notFound(kind, info.name)
+  if (await request.isOutdated?.([stored])) throw new SchemaOutdated()
   await prepare(kind, [stored])
   return objectResponse(context, 200, stored)
 }

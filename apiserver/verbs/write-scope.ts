@@ -21,7 +21,7 @@ export interface WriteCall {
 
 /** @throws ApiError 400, 422 */
 export function writeCall(request: ResourceExchange, subresource: string): WriteCall {
-  const { kind, info, user, warnings, annotations, onCost, lap, prefetched, http } = request
+  const { kind, info, user, warnings, annotations, onCost, lap, prefetched, parents, http } = request
   const options = parseWriteOptions(info, http.headers)
   const namespace = kind.namespaced ? info.namespace : ''
   const { dryRun, fieldManager, isApply } = options
@@ -42,6 +42,7 @@ export function writeCall(request: ResourceExchange, subresource: string): Write
       onCost,
       lap,
       prefetched,
+      parents,
     },
   }
 }

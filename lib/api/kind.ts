@@ -58,6 +58,8 @@ export interface StoredForm {
   readonly apiVersion: string
   /** Converts to this kind's version. Returns the same object if nothing changes. */
   readonly read: (stored: KubeObject) => KubeObject
+  /** Whether reading the object drops a field. */
+  readonly hasUnknownFields: (stored: KubeObject) => boolean
   /** Converts to the storage version. */
   readonly write: (object: KubeObject) => KubeObject | Promise<KubeObject>
   /** Converts a batch through a webhook, preserving order. If set, it replaces `read`. */
@@ -102,6 +104,8 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   /** The key prefix under `/registry/`, as upstream: "pods", "services/specs", "minions"… */
   readonly storagePath: string
   readonly storedForm?: StoredForm
+  /** The kind's CRD is being deleted, so no object can be created. */
+  readonly isTerminating?: boolean
   /** How `metadata.name` is checked. */
   readonly nameFormat: 'subdomain' | 'label' | 'service' | 'path-segment'
   /** Enables `/status`. Regular updates then ignore `.status`, and status updates ignore the spec. */

@@ -43,6 +43,11 @@ applying:
     send: apply /api/v1/~/configmaps/old?fieldManager=m
     body: {apiVersion: v1, kind: ConfigMap, metadata: {name: old}, data: {c: d}}
     show: *owners
+  an updater: {send: merge /api/v1/~/configmaps/old?fieldManager=editor, body: {data: {c: e}}}
+  conflicts too:
+    send: apply /api/v1/~/configmaps/old?fieldManager=m
+    body: {apiVersion: v1, kind: ConfigMap, metadata: {name: old}, data: {c: d}}
+    show: [message, details.causes.*.message]
 
 patching:
   a map: {send: POST /api/v1/~/configmaps, body: {metadata: {name: a}, data: {a: b}}}
@@ -248,6 +253,23 @@ defining:
   its stored version stays:
     send: merge /apis/apiextensions.k8s.io/v1/customresourcedefinitions/geese.farm.test
     body: {spec: {versions: [{<<: *version, name: v2}]}}
+
+undefining:
+  a definition:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions
+    body:
+      metadata: {name: hens.farm.test}
+      spec:
+        group: farm.test
+        scope: Namespaced
+        names: {plural: hens, kind: Hen}
+        versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+  a held instance:
+    send: POST /apis/farm.test/v1/~/hens
+    body: &hen {apiVersion: farm.test/v1, kind: Hen, metadata: {name: held, finalizers: [farm.test/hold]}}
+  delays its deletion: {send: DELETE /apis/apiextensions.k8s.io/v1/customresourcedefinitions/hens.farm.test}
+  then no create: {send: POST /apis/farm.test/v1/~/hens, body: &late {<<: *hen, metadata: {name: late}}, show: [message]}
+  and no apply creates: {send: apply /apis/farm.test/v1/~/hens/late?fieldManager=m, body: *late, show: [message]}
 
 default-classes:
   of ingresses:

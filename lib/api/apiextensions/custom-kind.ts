@@ -81,10 +81,10 @@ export function customKind(
       categories: names.categories ?? [],
       namespaced: scope === 'Namespaced',
       verbs: options.isTerminating ? fullVerbs.filter((verb) => verb !== 'create') : fullVerbs,
+      isTerminating: options.isTerminating,
       definition: '',
       schema,
-      // The definitions of metrics.k8s.io are built in and have no uid.
-      schemaRevision: `${definition.metadata.uid ?? ''}/${definition.metadata.generation ?? 0}`,
+      schemaRevision: schemaRevisionOf(definition),
       storagePath: `${group}/${names.plural}`,
       storedForm: storedFormOf(definition, version, options.convert),
       hasStatus,
@@ -113,6 +113,11 @@ export function customKind(
       selectableFields: selectableFields(version),
     }),
   )
+}
+
+/** Changes with a CRD's spec, and when its deletion begins. The built-in ones of metrics.k8s.io have no uid. */
+export function schemaRevisionOf({ metadata }: Pick<KubeObject, 'metadata'>): string {
+  return `${metadata.uid ?? ''}/${metadata.generation ?? 0}`
 }
 
 function withoutStatus(object: KubeObject): KubeObject {
@@ -192,10 +197,18 @@ function storedFormOf(
     const defaulted = filled(object)
     return object.apiVersion === own ? defaulted : pruned({ ...defaulted, apiVersion: own }, schema)
   }
+  const hasUnknownFields = (object: KubeObject) => {
+    const unknownFields: string[] = []
+    normalizeResource(object, schemas.get(object.apiVersion) ?? {}, { unknownFields })
+    if (convert === undefined && object.apiVersion !== own)
+      normalizeResource(object, schema, { unknownFields })
+    return unknownFields.length > 0
+  }
   if (convert === undefined)
     return {
       apiVersion,
       read,
+      hasUnknownFields,
       write: (object) =>
         object.apiVersion === apiVersion ? object : pruned({ ...object, apiVersion }, storedSchema),
     }
@@ -204,6 +217,7 @@ function storedFormOf(
   return {
     apiVersion,
     read,
+    hasUnknownFields,
     write: async (object) => {
       if (object.apiVersion === apiVersion) return object
       const [converted] = await convertTo([object], apiVersion, storedSchema)

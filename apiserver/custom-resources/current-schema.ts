@@ -1,0 +1,113 @@
+/**
+ * A replica's copy of a CRD can be older than a request. It must not drop or refuse a field that the current
+ * schema has, so the request is served again if the store has another schema. A write learns that from its
+ * transaction at no cost. A read asks the store only if it would drop a field, and a refusal always asks.
+ */
+import { schemaRevisionOf } from '../../lib/api/apiextensions/custom-kind.ts'
+import type { Kind } from '../../lib/api/kind.ts'
+import { ApiError, pageNotFound } from '../../lib/api/meta/status.ts'
+import { extend } from '../../lib/platform/collections/extend.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import type { HttpResponse } from '../../lib/platform/network.ts'
+import type { Parts } from '../parts.ts'
+import type { Exchange, Route } from '../pipeline/exchange.ts'
+import { readBody, sourceOf } from '../pipeline/read-body.ts'
+import { Slicer } from '../pipeline/slicer.ts'
+import { fromStorage } from '../registry/conversion.ts'
+import type { Parent } from '../storage/parents.ts'
+import type { StoredObject } from '../storage/stored-object.ts'
+
+/** The refusals that can depend on the CRD, or on a field that it has dropped. */
+const schemaErrorCodes = [400, 403, 405, 422]
+
+/** The request was judged by an earlier CRD, and must be served again. */
+export class SchemaOutdated extends Error {
+  readonly code = 'E_SCHEMA_OUTDATED'
+  override readonly name = 'SchemaOutdated'
+}
+
+/**
+ * Serves a request for a custom resource. The schema of the second attempt is not older than the request, so
+ * only the deletion of the CRD causes a third.
+ */
+export async function withCurrentSchema(
+  parts: Parts,
+  exchange: Exchange,
+  route: Route,
+): Promise<HttpResponse> {
+  const { http, warnings, signal } = exchange
+  const body = http.method === 'GET' ? new Uint8Array() : await readBody(http.body)
+  const warningCount = warnings.length
+  for (let isConfirmed = false; ; isConfirmed = true) {
+    try {
+      return await attempt(
+        parts,
+        extend(exchange, { http: { ...http, body: sourceOf(body) } }),
+        route,
+        isConfirmed,
+      )
+    } catch (error) {
+      if (!(error instanceof SchemaOutdated)) throw error
+    }
+    sometimes('custom resources: a request is served again with a newer schema')
+    await parts.customResources.catchUp(signal)
+    warnings.length = warningCount
+  }
+}
+
+async function attempt(
+  parts: Parts,
+  exchange: Exchange,
+  route: Route,
+  isConfirmed: boolean,
+): Promise<HttpResponse> {
+  const { info, signal } = exchange
+  const kind = parts.kinds.find(info.group, info.version, info.resource)
+  const definition = kind && parts.customResources.storedDefinitionOf(kind)
+  if (!kind || !definition) throw pageNotFound()
+  const parents = parts.storage.parents()
+  parents.add({ ...definition, isConfirmed, refusalBy: refusalOf(kind) })
+  // A watch outlives the confirmation.
+  const isOutdated: Exchange['isOutdated'] = async (objects) =>
+    (!isConfirmed || info.verb === 'watch') && (await hasNewerSchema(parts, kind, objects, signal))
+  try {
+    return await route(extend(exchange, { parents, isOutdated }))
+  } catch (error) {
+    if (error instanceof ApiError && schemaErrorCodes.includes(error.code)) await parents.confirm()
+    throw error
+  }
+}
+
+function refusalOf(kind: Kind): Parent['refusalBy'] {
+  return (stored, wasConfirmed) => {
+    const definition = stored?.object()
+    if (!wasConfirmed)
+      return definition && schemaRevisionOf(definition) === kind.schemaRevision
+        ? undefined
+        : new SchemaOutdated()
+    if (!definition) return pageNotFound()
+    const isDeletionNew = definition.metadata.deletionTimestamp !== undefined && !kind.isTerminating
+    return isDeletionNew ? new SchemaOutdated() : undefined
+  }
+}
+
+/** Whether reading the objects as `kind` drops a field, and the store has a schema that may keep it. */
+async function hasNewerSchema(
+  { platform, customResources, kinds }: Parts,
+  kind: Kind,
+  objects: readonly StoredObject[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const form = kind.storedForm
+  const lossy = await new Slicer(platform.clock).filter(objects, (stored) => {
+    const isUnchanged = !form?.convert && fromStorage(kind, stored) === stored.object()
+    const losesField = !isUnchanged && form?.hasUnknownFields(stored.object()) === true
+    if (objects.length > 1) stored.forgetIfLarge()
+    return losesField
+  })
+  if (lossy.length === 0) return false
+  await customResources.catchUp(signal)
+  const current = kinds.find(kind.group, kind.version, kind.resource)
+  // The watches of a CRD that is being deleted must still deliver the deletions.
+  return current !== undefined && !current.isTerminating && current.schemaRevision !== kind.schemaRevision
+}
