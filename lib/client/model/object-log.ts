@@ -32,6 +32,8 @@ type Listener = (change: ObjectChange) => void
 interface Collection {
   readonly changes: ObjectChange[]
   readonly byKey: Map<string, ObjectChange[]>
+  /** The keys of `byKey`, sorted. */
+  readonly keys: string[]
   readonly listeners: Set<Listener>
 }
 
@@ -86,10 +88,11 @@ export class ObjectLog {
     object: KubeObject | undefined,
   ): ObjectChange {
     this.#revision = Math.max(this.#revision, revision)
-    const { changes, byKey, listeners } = this.#collection(kind)
+    const { changes, byKey, keys, listeners } = this.#collection(kind)
     const history = byKey.get(key) ?? []
     const after = object && deepFreeze(atRevision(object, revision))
     const change = { kind, key, revision, atMs: this.#nowMs(), before: history.at(-1)?.after, after, causes }
+    if (history.length === 0) keys.splice(keys.findLastIndex((each) => each < key) + 1, 0, key)
     byKey.set(key, history)
     for (const list of [history, changes, this.changes]) list.push(change)
     for (const listener of [...this.#listeners, ...listeners]) listener(change)
@@ -118,12 +121,15 @@ export class ObjectLog {
   }
 
   get<T extends ApiObject>(kind: Storage<T>, key: string, at: number = Infinity): Stored<T> | undefined {
-    return this.history(kind, key).findLast(({ revision }) => revision <= at)?.after
+    const history = this.history(kind, key)
+    return history[(at >= this.#revision ? history.length : indexAfter(history, at)) - 1]?.after
   }
 
   /** In key order. Without a namespace, the objects of all namespaces. */
   list<T extends ApiObject>(kind: Storage<T>, namespace?: string, at: number = Infinity): Stored<T>[] {
-    return this.#keys(kind, namespace).flatMap((key) => this.get(kind, key, at) ?? [])
+    return this.#keys(kind, namespace)
+      .map((key) => this.get(kind, key, at))
+      .filter((object) => object !== undefined)
   }
 
   /** The state of a key at revision `from`, followed by its later states up to `to`. */
@@ -151,15 +157,16 @@ export class ObjectLog {
     return this.changes.findLast(({ atMs }) => atMs < timeMs)?.revision ?? 0
   }
 
-  #keys(kind: Storage<unknown>, namespace: string | undefined): string[] {
-    const keys = [...this.#collection(kind).byKey.keys()]
-    return (namespace ? keys.filter((key) => key.startsWith(`${namespace}/`)) : keys).sort()
+  #keys(kind: Storage<unknown>, namespace: string | undefined): readonly string[] {
+    const { keys } = this.#collection(kind)
+    const prefix = `${namespace}/`
+    return namespace ? keys.filter((key) => key.startsWith(prefix)) : keys
   }
 
   #collection({ storagePath }: Storage<unknown>): Collection {
     const known = this.#collections.get(storagePath)
     if (known) return known
-    const created: Collection = { changes: [], byKey: new Map(), listeners: new Set() }
+    const created: Collection = { changes: [], byKey: new Map(), keys: [], listeners: new Set() }
     this.#collections.set(storagePath, created)
     return created
   }

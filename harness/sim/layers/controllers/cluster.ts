@@ -37,7 +37,7 @@ import { ModelProxy } from './model-proxy.ts'
 const quietMs = 1500
 /** Ends a run in which components keep undoing each other's work, which could take hours to simulate. */
 const changesMax = 5000
-/** The least that the API accepts: two empty sequences and a signature. */
+/** The shortest certificate that the API accepts: two empty sequences and a signature. */
 const certificate = '-----BEGIN CERTIFICATE-----\nMAcwADAAAwEA\n-----END CERTIFICATE-----\n'
 /** A controller-manager creates the accounts of its controllers, and requests their tokens. */
 const startupWrites = /\/namespaces\/kube-system\/serviceaccounts/
@@ -122,9 +122,13 @@ export class Cluster {
     this.#proxy?.start()
     for (const name of [...candidateNames, ...planeNames.nodes]) this.#simulation.slots.get(name)?.start()
     this.#playback.start(faultsEndMs)
-    let count = 0
+    const { changes } = this.#options.objects
+    let [next, count] = [changes.length, 0]
     this.#options.objects.onChange((change) => {
-      count += Number(isSignificant(change))
+      // Judging a change is costly, and most runs have too few changes to need it.
+      if (changes.length <= changesMax / 2) return
+      count += changes.slice(next).filter(isSignificant).length
+      next = changes.length
       // A controller that has not seen an owner's deletion rightly replaces what the collector deletes.
       if (count > changesMax / 2) this.races.releaseWatches()
       if (count > changesMax)
@@ -219,8 +223,8 @@ export class Cluster {
 }
 
 /**
- * These are not: heartbeats, a node's periodic list of images, a new text for the same condition, and an
- * account that a controller creates for itself.
+ * Whether a change shows that a component still has work. Heartbeats do not, nor does a node's periodic list
+ * of images, a new text for the same condition, or an account that a controller creates for itself.
  */
 function isSignificant({ kind, key, before, after }: ObjectChange): boolean {
   if (

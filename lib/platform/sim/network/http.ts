@@ -131,12 +131,13 @@ export function serveHttp(options: ServeOptions): void {
   const bodySource = new PullSource()
   const gone = () => {
     window.close()
-    bodySource.finish(
-      new NetworkError({ code: 'ECONNRESET', message: 'the client disconnected', maybeDelivered: true }),
-    )
-    controller.abort(
-      new NetworkError({ code: 'ECONNRESET', message: 'the client disconnected', maybeDelivered: true }),
-    )
+    const error = new NetworkError({
+      code: 'ECONNRESET',
+      message: 'the client disconnected',
+      maybeDelivered: true,
+    })
+    bodySource.finish(error)
+    controller.abort(error)
   }
   end.handlers = {
     onMessage: (tag, bytes) => {
