@@ -70,7 +70,7 @@ interface OpenWrite {
   effect: ObjectChange | undefined
 }
 
-/** The apiserver itself updates their status, when it admits a write or an eviction. */
+/** The kinds whose status the apiserver itself updates, when it admits a write or an eviction. */
 const chargedKinds = new Set(['ResourceQuota', 'PodDisruptionBudget'])
 
 export class Audit {
@@ -224,6 +224,16 @@ export class Audit {
     let check: WatchCheck | undefined
     return {
       ...stream,
+      requestBookmark: async () => {
+        const acknowledged = this.#floor
+        const revision = await stream.requestBookmark?.()
+        this.check('API watches', subject, () =>
+          revision !== undefined && revision < acknowledged
+            ? `promised a bookmark of revision ${revision}, when the store had reached ${acknowledged}`
+            : undefined,
+        )
+        return revision
+      },
       read: async () => {
         const event = await stream.read().catch(fail)
         const now = this.#windowFrom(floor)
