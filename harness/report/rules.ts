@@ -1,4 +1,5 @@
-/** What each checker demands, for the reader of a report. */
+/** What each checker demands, for the reader of a report. The rule of a component is in its invariant. */
+import { invariants } from '../checkers/invariants/catalog.ts'
 
 /** A violation is labelled with what went wrong, where the checker's name would claim the opposite. */
 export function titleOf(checker: string): string {
@@ -7,7 +8,8 @@ export function titleOf(checker: string): string {
 
 /** A wait for convergence names the component that has work left, whose rule says more. */
 export function ruleOf(checker: string, message: string): string | undefined {
-  return rules.get(/ for convergence: ([\w-]+): /.exec(message)?.[1] ?? '') ?? rules.get(checker)
+  const component = / for convergence: ([\w-]+): /.exec(message)?.[1] ?? checker
+  return invariants[component]?.rule ?? rules.get(checker)
 }
 
 const rules: ReadonlyMap<string, string> = new Map(
@@ -51,6 +53,7 @@ const rules: ReadonlyMap<string, string> = new Map(
     'one lease holder': 'At any time, only one scheduler and one controller-manager can write.',
     fencing: "A leader's write is refused once a later term of its Lease has begun.",
     recovery: 'Once the faults have ended, the application becomes ready, accepts writes and can be read.',
+    divergence: 'Once the faults have ended, all replicas come to have the same writes.',
     'object identity':
       'An object keeps its uid, creation time and deletionTimestamp, its generation never falls, and its successor gets a new uid.',
     'single binding': 'A pod that is bound to a node stays on that node.',
@@ -73,86 +76,7 @@ const rules: ReadonlyMap<string, string> = new Map(
     'API writes':
       'Each change is the effect of one request whose preconditions held, and a refused request has no effect.',
     informers: "An informer's cache converges on the stored objects.",
-    kubelet:
-      "A kubelet changes only the pods of its node, and a pod's status is true of its own containers and never goes backwards.",
     containers:
       "A container starts only when its pod's spec and NetworkPolicies allow it, and a pod is reported as ended only after its containers have exited.",
-    scheduler:
-      'A pod is bound to a node that has room for it and meets its constraints, and is preempted only for a pod of higher priority.',
-    'bootstrap-signer-controller':
-      'cluster-info is signed with exactly the bootstrap tokens that exist, and is otherwise unchanged.',
-    'certificatesigningrequest-approving-controller':
-      'A certificate request is approved automatically only if it needs no manual approval.',
-    'certificatesigningrequest-cleaner-controller':
-      'A certificate request is deleted only when it is old enough.',
-    'certificatesigningrequest-signing-controller':
-      'A valid certificate request is signed once, and only after its approval.',
-    'clusterrole-aggregation-controller':
-      'An aggregated ClusterRole has exactly the rules of the roles that it selects.',
-    'cronjob-controller':
-      'A CronJob starts each due run once, within its deadline and concurrency policy, lists its running Jobs as active, and keeps its history.',
-    'daemonset-controller':
-      'A DaemonSet has one current pod on each eligible node and none elsewhere, and replaces pods within the limits of its strategy.',
-    'deployment-controller':
-      'A Deployment has one ReplicaSet for each template, and rolls out within maxSurge and maxUnavailable.',
-    'device-taint-eviction-controller':
-      'A pod is evicted for a device only if that device has a taint that it does not tolerate.',
-    'disruption-controller':
-      'A PodDisruptionBudget allows no more disruptions than its healthy pods permit, and remembers each eviction.',
-    'endpoints-controller':
-      "A Service's Endpoints exist as long as it does, and list exactly its pods, each as ready only if it is.",
-    'endpointslice-controller':
-      "A Service's EndpointSlices list exactly its pods, each as ready only if it is ready and not terminating.",
-    'endpointslice-mirroring-controller':
-      'The EndpointSlices of a Service without a selector mirror its Endpoints.',
-    'ephemeral-volume-controller': 'Each ephemeral volume of a pod has a claim, which that pod owns.',
-    'garbage-collector-controller':
-      'An object is deleted when all its owners are gone and not before, in the way that the propagation policy asks for.',
-    'horizontal-pod-autoscaler-controller':
-      'An autoscaler keeps its target between minReplicas and maxReplicas.',
-    'job-controller':
-      'A Job runs no more pods than it needs, counts each finished pod exactly once, and ends when its policies say so.',
-    'legacy-serviceaccount-token-cleaner-controller':
-      'Only an old, unused legacy token is invalidated or deleted.',
-    'namespace-controller':
-      "A namespace's objects are deleted only while it terminates, and it is finalized only when it is empty.",
-    'node-ipam-controller': 'Each node has a pod CIDR that no other node has.',
-    'node-lifecycle-controller':
-      'A node is marked and tainted as unreachable only after its grace period, and evictions keep to their rate.',
-    'persistentvolume-attach-detach-controller':
-      'A volume is attached to the nodes whose pods use it, and to only one unless it can be shared.',
-    'persistentvolume-binder-controller':
-      'A claim is bound to a fitting volume that is reserved for it, and the volume is released only when the claim is gone.',
-    'persistentvolume-expander-controller':
-      'A volume grows only at the request of its claim, and never shrinks.',
-    'persistentvolume-protection-controller': 'A volume keeps its finalizer as long as it is bound.',
-    'persistentvolumeclaim-protection-controller': 'A claim keeps its finalizer as long as a pod uses it.',
-    'pod-garbage-collector-controller':
-      'A pod is collected only if it can no longer run, and is marked as Failed first.',
-    'replicaset-controller':
-      'A ReplicaSet creates and deletes only as many pods as its replicas require, and adopts only matching pods while it exists.',
-    'replicationcontroller-controller':
-      'A ReplicationController creates and deletes only as many pods as its replicas require, and adopts only matching pods while it exists.',
-    'resourceclaim-controller':
-      'A ResourceClaim stays reserved and allocated exactly as long as a pod uses it.',
-    'resourcequota-controller': "A ResourceQuota's status counts the objects that exist.",
-    'root-ca-certificate-publisher-controller':
-      'Each active namespace has a ConfigMap with the root certificate.',
-    'service-cidr-controller': 'A ServiceCIDR keeps its finalizer as long as one of its addresses is in use.',
-    'serviceaccount-controller': 'Each active namespace has a ServiceAccount named default.',
-    'serviceaccount-token-controller':
-      'A token Secret is filled while its ServiceAccount exists, and is deleted only when that is gone.',
-    'statefulset-controller':
-      'A StatefulSet has at most one pod for each ordinal, with its own claims, and creates, updates and gracefully deletes them in order and within its partition.',
-    'taint-eviction-controller':
-      'A pod is evicted from a node with a NoExecute taint when it no longer tolerates that taint, and not before.',
-    'token-cleaner-controller': 'A bootstrap token is deleted when it has expired, and not before.',
-    'ttl-after-finished-controller':
-      'A finished Job is deleted when its current ttlSecondsAfterFinished has passed, and not before.',
-    'ttl-controller': "Each node has the TTL annotation that suits the cluster's size.",
-    'validatingadmissionpolicy-status-controller':
-      "A policy's status describes its current spec, which the controller does not change.",
-    'volumeattributesclass-protection-controller':
-      'A VolumeAttributesClass keeps its finalizer as long as a claim or volume uses it.',
   }),
 )

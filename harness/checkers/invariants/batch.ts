@@ -75,6 +75,7 @@ function countingProblem(before: Job, after: Job, { objects, wallMs }: View): Pr
 }
 
 export const jobInvariant: Invariant = {
+  rule: 'A Job runs no more pods than it needs, counts each finished pod exactly once, and ends when its policies say so.',
   safety: [
     ...ownershipRules(jobs),
     onCreate(pods, (pod, view, change) => {
@@ -149,6 +150,7 @@ function expiryMs(job: Job): number {
 }
 
 export const ttlAfterFinishedInvariant: Invariant = {
+  rule: 'A finished Job is deleted when its current ttlSecondsAfterFinished has passed, and not before.',
   safety: [
     onDelete(jobs, (job, { wallMs }) => unless(expiryMs(job) <= wallMs, 'was deleted before it expired')),
   ],
@@ -174,6 +176,7 @@ function dueTimesMs({ metadata, spec }: CronJob): number[] {
 }
 
 export const cronJobInvariant: Invariant = {
+  rule: 'A CronJob starts each due run once, within its deadline and concurrency policy, lists its running Jobs as active, and keeps its history.',
   safety: [
     // The Job of a recorded run may be deleted already, so only a live read of the CronJob prevents a repeat.
     onCreate(jobs, (job, view, change) => {

@@ -35,6 +35,7 @@ function belongsTo({ metadata }: Secret, account: ServiceAccount | undefined): b
 }
 
 export const accountTokenInvariant: Invariant = {
+  rule: 'A token Secret is filled while its ServiceAccount exists, and is deleted only when that is gone.',
   safety: [
     on(secrets, (change, view) => {
       const { before, after } = change
@@ -70,6 +71,7 @@ export const accountTokenInvariant: Invariant = {
 }
 
 export const legacyTokenInvariant: Invariant = {
+  rule: 'Only an old, unused legacy token is invalidated or deleted.',
   safety: [
     on(secrets, ({ before }, { wallMs }) =>
       unless(
@@ -88,6 +90,7 @@ const signersOf = (map: ConfigMap | undefined): string[] =>
   )
 
 export const tokenCleanerInvariant: Invariant = {
+  rule: 'A bootstrap token is deleted when it has expired, and not before.',
   safety: [
     onDelete(secrets, (secret, view) =>
       unless(
@@ -103,6 +106,7 @@ export const tokenCleanerInvariant: Invariant = {
 }
 
 export const bootstrapSignerInvariant: Invariant = {
+  rule: 'cluster-info is signed with exactly the bootstrap tokens that exist, and is otherwise unchanged.',
   safety: [
     onUpdate(configMaps, (before, after, view) => {
       const ids = view.all(secrets, 'kube-system').map(tokenIdOf)
@@ -129,6 +133,7 @@ const has = ({ status }: CertificateSigningRequest, type: string): boolean =>
   isConditionTrue(status?.conditions, type)
 
 export const certificateApprovalInvariant: Invariant = {
+  rule: 'A certificate request is approved automatically only if it needs no manual approval.',
   safety: [
     onUpdate(certificateSigningRequests, (before, after) =>
       unless(
@@ -149,6 +154,7 @@ export const certificateApprovalInvariant: Invariant = {
 }
 
 export const certificateSigningInvariant: Invariant = {
+  rule: 'A valid certificate request is signed once, and only after its approval.',
   safety: [
     onUpdate(certificateSigningRequests, (before, after) =>
       unless(
@@ -173,6 +179,7 @@ export const certificateSigningInvariant: Invariant = {
 }
 
 export const certificateCleanerInvariant: Invariant = {
+  rule: 'A certificate request is deleted only when it is old enough.',
   safety: [
     onDelete(certificateSigningRequests, (request, { wallMs }) =>
       unless(
@@ -196,6 +203,7 @@ function aggregated({ aggregationRule }: ClusterRole, roles: readonly ClusterRol
 }
 
 export const aggregationInvariant: Invariant = {
+  rule: 'An aggregated ClusterRole has exactly the rules of the roles that it selects.',
   safety: [
     onUpdate(clusterRoles, (_before, after, view) => {
       const allowed = aggregated(after, view.all(clusterRoles))
@@ -217,6 +225,7 @@ export const aggregationInvariant: Invariant = {
 }
 
 export const policyStatusInvariant: Invariant = {
+  rule: "A policy's status describes its current spec, which the controller does not change.",
   safety: [
     onUpdate(validatingAdmissionPolicies, (before, after) =>
       unless(deepEqual(before.spec, after.spec), 'has another spec'),

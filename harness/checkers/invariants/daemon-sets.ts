@@ -71,6 +71,7 @@ function hasGeneration({ metadata }: Pod, set: DaemonSet): boolean {
 }
 
 export const daemonSetInvariant: Invariant = {
+  rule: 'A DaemonSet has one current pod on each eligible node and none elsewhere, and replaces pods within the limits of its strategy.',
   safety: [
     ...ownershipRules(daemonSets),
     historyRule(daemonSets),

@@ -134,6 +134,7 @@ function minAvailableOf(deployment: Deployment): number {
 }
 
 export const deploymentInvariant: Invariant = {
+  rule: 'A Deployment has one ReplicaSet for each template, and rolls out within maxSurge and maxUnavailable.',
   safety: [
     onCreate(replicaSets, (set, view) => {
       const isWanted = view
@@ -205,6 +206,7 @@ export const deploymentInvariant: Invariant = {
 }
 
 export const autoscalerInvariant: Invariant = {
+  rule: 'An autoscaler keeps its target between minReplicas and maxReplicas.',
   safety: [
     {
       kind: undefined,

@@ -52,6 +52,7 @@ export const allocationRules: readonly Rule[] = [
 ]
 
 export const resourceClaimInvariant: Invariant = {
+  rule: 'A ResourceClaim stays reserved and allocated exactly as long as a pod uses it.',
   safety: [
     onUpdate(resourceClaims, (before, after, { objects }) => {
       const user = objects
@@ -82,6 +83,7 @@ export const resourceClaimInvariant: Invariant = {
 }
 
 export const deviceTaintInvariant: Invariant = {
+  rule: 'A pod is evicted for a device only if that device has a taint that it does not tolerate.',
   safety: [
     onDelete(pods, (pod, view) => {
       const tainted = view

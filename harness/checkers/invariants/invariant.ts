@@ -21,6 +21,8 @@ export interface Rule {
 }
 
 export interface Invariant {
+  /** What it demands, in one sentence for the reader of a report. */
+  readonly rule: string
   /** Checked on each change that the component makes. */
   readonly safety: readonly Rule[]
   /** Describes what the component has yet to do. Checked after the faults. */

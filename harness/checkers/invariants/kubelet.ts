@@ -103,6 +103,7 @@ function isFinite(pod: Pod): boolean {
 }
 
 export const kubeletInvariant: Invariant = {
+  rule: "A kubelet changes only the pods of its node, and a pod's status is true of its own containers and never goes backwards.",
   safety: [
     onUpdate(pods, rejectionProblem),
     onUpdate(pods, (_before, after, { wallMs }) => specProblem(after, wallMs)),

@@ -131,6 +131,7 @@ function collectionProblem(change: ObjectChange, view: View): Problem {
 }
 
 export const garbageCollectorInvariant: Invariant = {
+  rule: 'An object is deleted when all its owners are gone and not before, in the way that the propagation policy asks for.',
   safety: [{ kind: undefined, check: collectionProblem }],
   findWork: (objects) =>
     unless(!objects.get(configMaps, orphanedOwnersKey), 'orphaned owners are still recorded') ??
@@ -156,6 +157,7 @@ function remainingPod(namespace: string, view: View): Pod | undefined {
 }
 
 export const namespaceInvariant: Invariant = {
+  rule: "A namespace's objects are deleted only while it terminates, and it is finalized only when it is empty.",
   safety: [
     {
       kind: undefined,
@@ -202,6 +204,7 @@ export const namespaceInvariant: Invariant = {
 }
 
 export const serviceAccountInvariant: Invariant = {
+  rule: 'Each active namespace has a ServiceAccount named default.',
   safety: [
     on(serviceAccounts, ({ before, after }) =>
       unless(!before && after?.metadata.name === 'default', 'is not a new default account'),
@@ -218,6 +221,7 @@ const isRootCa = (data: Readonly<Record<string, string>> | undefined): boolean =
   Boolean(data?.['ca.crt']) && data?.['ca.crt'] !== 'wrong'
 
 export const rootCaInvariant: Invariant = {
+  rule: 'Each active namespace has a ConfigMap with the root certificate.',
   safety: [
     on(configMaps, ({ after }) =>
       unless(after?.metadata.name === rootCaName && isRootCa(after.data), 'is not the root certificate'),
@@ -233,6 +237,7 @@ export const rootCaInvariant: Invariant = {
 }
 
 export const quotaInvariant: Invariant = {
+  rule: "A ResourceQuota's status counts the objects that exist.",
   safety: [onUpdate(resourceQuotas, (_before, after, { objects }) => usageProblem(after, objects))],
   findWork: (objects) =>
     firstProblem(objects.list(resourceQuotas), (quota) => {
@@ -279,6 +284,7 @@ function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: Obje
 }
 
 export const disruptionInvariant: Invariant = {
+  rule: 'A PodDisruptionBudget allows no more disruptions than its healthy pods permit, and remembers each eviction.',
   safety: [
     onUpdate(podDisruptionBudgets, (before, after, view) => {
       const {
@@ -331,7 +337,7 @@ export const disruptionInvariant: Invariant = {
         conditions,
       } = budget.status ?? {}
       const desired = desiredHealthyOf(budget, objects)
-      // Kubernetes then keeps the last counts; see `upstream/cluster/transcripts/disruption.txt`.
+      // Without a scale, Kubernetes keeps the last counts; see `upstream/cluster/transcripts/disruption.txt`.
       if (desired === undefined)
         return unless(
           disruptionsAllowed === 0 && findCondition(conditions, 'DisruptionAllowed')?.reason === 'SyncFailed',

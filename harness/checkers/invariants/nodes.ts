@@ -150,6 +150,7 @@ function budgetProblem(victim: Persisted<Pod>, view: View): Problem {
 }
 
 export const schedulerInvariant: Invariant = {
+  rule: 'A pod is bound to a node that has room for it and meets its constraints, and is preempted only for a pod of higher priority.',
   safety: [
     ...allocationRules,
     onUpdate(pods, (before, after, view, change) =>
@@ -209,7 +210,7 @@ function healthTaints(node: Node | undefined): string[] {
     .sort()
 }
 
-/** A node becomes unreachable long after the faults of single requests, so these writes are not delayed. */
+/** A node becomes unreachable long after the faults of single requests, so its taints are not delayed. */
 function beginsEviction({ before, after }: ObjectChange<Node>): boolean {
   return (
     healthTaints(after).includes('unreachable:NoExecute') &&
@@ -251,6 +252,7 @@ function silenceProblem(node: Node, objects: ObjectLog): Problem {
 }
 
 export const nodeLifecycleInvariant: Invariant = {
+  rule: 'A node is marked and tainted as unreachable only after its grace period, and evictions keep to their rate.',
   safety: [
     on(nodes, (change, view) => (beginsEviction(change) ? evictionProblem(change, view) : undefined)),
     onUpdate(pods, (before, after, view) =>
@@ -309,6 +311,7 @@ function toleratedMs(node: Node | undefined, { spec }: Pod): number {
 }
 
 export const taintEvictionInvariant: Invariant = {
+  rule: 'A pod is evicted from a node with a NoExecute taint when it no longer tolerates that taint, and not before.',
   safety: [
     onDelete(pods, (pod, view, { key, atMs }) => {
       const history = view.objects
@@ -359,6 +362,7 @@ function abandonmentProblem(pod: Pod, view: View, atMs: number): Problem {
 }
 
 export const podCollectorInvariant: Invariant = {
+  rule: 'A pod is collected only if it can no longer run, and is marked as Failed first.',
   safety: [
     on(pods, ({ before, atMs }, view) => before && abandonmentProblem(before, view, atMs)),
     on(pods, (change) => {
@@ -381,6 +385,7 @@ export const podCollectorInvariant: Invariant = {
 }
 
 export const nodeIpamInvariant: Invariant = {
+  rule: 'Each node has a pod CIDR that no other node has.',
   safety: [
     onUpdate(nodes, (before, after, view, change) => {
       const range = after.spec?.podCIDR
@@ -400,6 +405,7 @@ const ttlOf = ({ metadata }: Node): string | undefined =>
   metadata.annotations?.['node.alpha.kubernetes.io/ttl']
 
 export const nodeTtlInvariant: Invariant = {
+  rule: "Each node has the TTL annotation that suits the cluster's size.",
   safety: [
     onUpdate(nodes, (before, after) =>
       unless(

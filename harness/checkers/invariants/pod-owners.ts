@@ -159,6 +159,7 @@ export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): 
 
 function replicaInvariant(kind: Kind<ReplicaSet>): Invariant {
   return {
+    rule: `A ${kind.kind} creates and deletes only as many pods as its replicas require, and adopts only matching pods while it exists.`,
     safety: [
       ...ownershipRules(kind),
       onCreate(pods, (pod, view, change) => {

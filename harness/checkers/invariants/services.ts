@@ -94,6 +94,7 @@ const selecting = (objects: ObjectLog): Service[] =>
   objects.list(services).filter(({ spec }) => spec?.selector)
 
 export const endpointsInvariant: Invariant = {
+  rule: "A Service's Endpoints exist as long as it does, and list exactly its pods, each as ready only if it is.",
   safety: [
     on(endpoints, (change, view) => {
       const { key, after } = change
@@ -117,6 +118,7 @@ export const endpointsInvariant: Invariant = {
 }
 
 export const endpointSliceInvariant: Invariant = {
+  rule: "A Service's EndpointSlices list exactly its pods, each as ready only if it is ready and not terminating.",
   safety: [
     on(endpointSlices, ({ after }, view) =>
       unknownAddressProblem(
@@ -141,6 +143,7 @@ export const endpointSliceInvariant: Invariant = {
 }
 
 export const mirroringInvariant: Invariant = {
+  rule: 'The EndpointSlices of a Service without a selector mirror its Endpoints.',
   safety: [
     on(endpointSlices, ({ after }, view) =>
       unknownAddressProblem(
@@ -171,6 +174,7 @@ function isInRange({ spec }: ServiceCIDR, service: Service): boolean {
 }
 
 export const serviceCidrInvariant: Invariant = {
+  rule: 'A ServiceCIDR keeps its finalizer as long as one of its addresses is in use.',
   safety: [
     on(serviceCIDRs, (change, view) => {
       const range = change.before

@@ -153,6 +153,7 @@ function retentionProblem(objects: ObjectLog, set: StatefulSet): Problem {
 }
 
 export const statefulSetInvariant: Invariant = {
+  rule: 'A StatefulSet has at most one pod for each ordinal, with its own claims, and creates, updates and gracefully deletes them in order and within its partition.',
   safety: [
     ...ownershipRules(statefulSets),
     historyRule(statefulSets),

@@ -49,6 +49,7 @@ function fits({ metadata, spec: volume }: PersistentVolume, { spec: claim }: Per
 }
 
 export const binderInvariant: Invariant = {
+  rule: 'A claim is bound to a fitting volume that is reserved for it, and the volume is released only when the claim is gone.',
   safety: [
     onUpdate(persistentVolumeClaims, (before, after, view) => {
       const name = after.spec?.volumeName
@@ -103,6 +104,7 @@ export const binderInvariant: Invariant = {
 }
 
 export const volumeProtectionInvariant: Invariant = {
+  rule: 'A volume keeps its finalizer as long as it is bound.',
   safety: [
     on(persistentVolumes, (change) =>
       unless(
@@ -129,6 +131,7 @@ function uses(pod: Pod, { metadata }: PersistentVolumeClaim): boolean {
 }
 
 export const claimProtectionInvariant: Invariant = {
+  rule: 'A claim keeps its finalizer as long as a pod uses it.',
   safety: [
     on(persistentVolumeClaims, (change, { objects }) => {
       const { key, before } = change
@@ -164,6 +167,7 @@ function ephemeralClaimsOf(pod: Pod): readonly string[] {
 }
 
 export const ephemeralVolumeInvariant: Invariant = {
+  rule: 'Each ephemeral volume of a pod has a claim, which that pod owns.',
   safety: [
     onCreate(persistentVolumeClaims, (claim, view) =>
       unless(
@@ -186,6 +190,7 @@ export const ephemeralVolumeInvariant: Invariant = {
 }
 
 export const expanderInvariant: Invariant = {
+  rule: 'A volume grows only at the request of its claim, and never shrinks.',
   safety: [
     onUpdate(persistentVolumes, (before, after) =>
       unless(bytesOf(after.spec?.capacity) >= bytesOf(before.spec?.capacity), 'has shrunk'),
@@ -218,6 +223,7 @@ function rivalsOf(objects: ObjectLog, attachment: VolumeAttachment): VolumeAttac
 }
 
 export const attachDetachInvariant: Invariant = {
+  rule: 'A volume is attached to the nodes whose pods use it, and to only one unless it can be shared.',
   safety: [
     onCreate(volumeAttachments, ({ spec }, view) =>
       unless(
@@ -280,6 +286,7 @@ export const attachDetachInvariant: Invariant = {
 }
 
 export const attributesClassInvariant: Invariant = {
+  rule: 'A VolumeAttributesClass keeps its finalizer as long as a claim or volume uses it.',
   safety: [
     on(volumeAttributesClasses, (change, view) => {
       const users = view.lasting(
