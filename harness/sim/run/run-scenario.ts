@@ -65,7 +65,7 @@ export async function runScenario(
 }
 
 async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promise<Parts> {
-  const { scope, seed, settings } = scenario
+  const { seed, settings } = scenario
   const simulation = new Simulation(BigInt(seed), settings.faultsEndMs)
   const { outside } = simulation
   simulation.trace = trace
@@ -74,7 +74,7 @@ async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promis
   const operator = new Operator(simulation, store)
   // Loaded on demand, because loading takes as long as dozens of store runs.
   const plane =
-    scope === 'plane'
+    scenario.scope === 'plane'
       ? (await import('../layers/plane/plane.ts')).planeOnMembers(
           simulation,
           store,
@@ -102,7 +102,7 @@ async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promis
 
 async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Promise<void> {
   const { simulation, store, operator, nemesis, workload, plane } = parts
-  const { faultsEndMs, ending, clients, clientsUntilMs } = scenario.settings
+  const { faultsEndMs, clients, clientsUntilMs } = scenario.settings
   store.start()
   plane?.start(faultsEndMs)
   workload.start()
@@ -120,7 +120,7 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
   const index = store.commitIndex + (clients > 0 && clientsUntilMs === undefined ? 8 : 1)
   await simulation.eventually('the recovery of the store', recoverWithinMs, () => store.findLag(index))
   await workload.finish({ timeoutMs: recoverWithinMs, members: store.names })
-  await (plane ? plane.settle() : playEnding(ending, parts))
+  await (scenario.scope === 'store' ? playEnding(scenario.settings.ending, parts) : plane?.settle())
 }
 
 /** Two of the kind, so that they race. */

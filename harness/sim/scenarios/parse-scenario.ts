@@ -1,4 +1,5 @@
 /** Validates a scenario from a run directory, the corpus or a user's file. */
+import { fieldOf } from '../../../lib/api/meta/json.ts'
 import { defaultTuning } from '../../../raft/index.ts'
 import { readModes } from '../../history/history.ts'
 import { trafficKinds } from '../../history/traffic.ts'
@@ -26,7 +27,6 @@ const settings: Readonly<Record<keyof Settings, Rule>> = {
   pauseMs: between(1, hourMs),
   compactEveryMs: between(1, hourMs),
   faultsEndMs: time,
-  ending: oneOf(Object.keys(endings)),
   hasSmallLimits: optional(oneOf([true, false])),
   extraClients: optional(oneOf(extraClientKinds)),
   burstMs: optional(between(1, hourMs)),
@@ -37,7 +37,13 @@ const settings: Readonly<Record<keyof Settings, Rule>> = {
 }
 
 /** Takes parsed JSON. @throws RangeError that names the first field that is wrong */
-export function parseScenario(value: unknown, more: Readonly<Record<string, Rule>> = {}): Scenario {
-  checkScenario(value, ['store', 'plane'], { settings: record(settings), ...more })
+export function parseScenario(value: unknown, planeFields: Readonly<Record<string, Rule>> = {}): Scenario {
+  const ending = oneOf(Object.keys(endings))
+  // Releases up to 0.8.0 also saved an ending for the plane, and never used it.
+  const own =
+    fieldOf(value, 'scope') === 'plane'
+      ? { settings: record({ ...settings, ending: optional(ending) }), ...planeFields }
+      : { settings: record({ ...settings, ending }) }
+  checkScenario(value, ['store', 'plane'], own)
   return value as Scenario // unsafe: every field was checked above
 }

@@ -16,7 +16,7 @@ interface Profile {
   readonly members: readonly number[]
   /** Across all clients. */
   readonly turnEveryMs: readonly number[]
-  /** These two override the random settings. */
+  /** `tuning` and `settings` override the random settings. */
   readonly tuning?: Partial<RaftTuning>
   readonly settings?: Partial<Settings>
 }

@@ -23,6 +23,14 @@ t.test('a scenario round-trips through JSON, and an invalid field is named', (t)
   t.end()
 })
 
+t.test('only the store has an ending, but a saved scenario of the plane may still name one', (t) => {
+  const plane = scenarioOf('plane', 1n)
+  t.notOk('ending' in plane.settings)
+  t.ok(parseScenario({ ...plane, settings: { ...plane.settings, ending: 'dead leader' } }))
+  t.throws(() => parseScenario({ ...plane, scope: 'store' }), /settings.ending must be/)
+  t.end()
+})
+
 t.test('removing a fault leaves an overlapping one active', (t) => {
   const [overrides, link] = [new Overrides(), { delayMs: 1 }]
   const [first, second] = [overrides.set(link, 'delayMs', 2), overrides.set(link, 'delayMs', 3)]

@@ -18,7 +18,7 @@ export const endings = {
   blackout: { kind: 'power-cut', target: 'members' },
 } as const satisfies Record<string, UntimedFault>
 
-/** After these, the leader must stay. */
+/** Whether the leader must stay through this ending. */
 export const isHarmless = (ending: string): boolean =>
   ending === 'deaf follower' || ending === 'killed follower'
 
@@ -34,9 +34,7 @@ export const extraClientKinds = [
 
 export type Ending = keyof typeof endings
 
-/** The store alone, or the whole control plane on top of it. */
-export type Scope = 'store' | 'plane'
-
+/** The settings that both scopes have. */
 export interface Settings {
   /** Initially 1 to 7. */
   readonly members: number
@@ -49,10 +47,8 @@ export interface Settings {
   readonly clients: number
   readonly pauseMs: number
   readonly compactEveryMs: number
-  /** All faults end by then. */
+  /** The time by which all faults have ended. */
   readonly faultsEndMs: number
-  /** Used only in the `store` scope. */
-  readonly ending: Ending
   /** Whether to lower some of the limits in `lib/platform/instrumentation/tunable.ts`. */
   readonly hasSmallLimits?: boolean
   /** Adds clients that are checked against a model instead of being recorded. */
@@ -61,21 +57,35 @@ export interface Settings {
   readonly burstMs?: number
   /** `serializable` adds such a reader on each member, and judges it as if it were linearizable. */
   readonly reads?: ReadMode
-  /** Shrinking sets these: the kinds of requests, and the period in which clients send them. */
+  /** Shrinking narrows the kinds of requests, and the period in which clients send them. */
   readonly traffic?: readonly TrafficKind[]
   readonly clientsFromMs?: number
   readonly clientsUntilMs?: number
 }
 
-export interface Scenario {
-  readonly scope: Scope
-  /** In decimal. It determines everything else: latencies, timeouts, requests and torn writes. */
+interface CommonScenario {
+  /** In decimal. The seed determines everything else: latencies, timeouts, requests and torn writes. */
   readonly seed: string
-  readonly settings: Settings
   readonly schedule: Schedule
-  /** Only in the `plane` scope. Without them, the seed determines what the users do. */
+}
+
+/** The store alone. */
+export interface StoreScenario extends CommonScenario {
+  readonly scope: 'store'
+  readonly settings: Settings & { readonly ending: Ending }
+}
+
+/** The whole control plane on top of the store. */
+export interface PlaneScenario extends CommonScenario {
+  readonly scope: 'plane'
+  readonly settings: Settings
+  /** Without a list of actions, the seed determines what the users do. */
   readonly actions?: readonly Action[]
 }
+
+export type Scenario = StoreScenario | PlaneScenario
+
+export type Scope = Scenario['scope']
 
 export function memberNames(count: number): readonly string[] {
   return Array.from({ length: count }, (_, index) => `m${index + 1}`)

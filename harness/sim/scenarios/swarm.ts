@@ -15,6 +15,7 @@ import {
   type Scenario,
   type Scope,
   type Settings,
+  type StoreScenario,
 } from './scenario.ts'
 
 /** Given values override the generated ones. The run is extended to fit a given schedule. */
@@ -24,7 +25,7 @@ export function scenarioOf(
   given: Partial<Settings> & { readonly schedule?: Schedule } = {},
 ): Scenario {
   const { schedule, ...chosen } = given
-  const drawn = drawSettings(scope, seed)
+  const { ending, ...drawn } = drawSettings(scope, seed)
   const faultsEndMs = Math.max(
     drawn.faultsEndMs,
     ...(schedule ?? []).map(({ atMs, durationMs }) => atMs + durationMs),
@@ -32,15 +33,13 @@ export function scenarioOf(
   const settings = { ...drawn, faultsEndMs, ...chosen }
   const { faults, fixed = [] } = profileOf(scope, seed)
   const members = memberNames(settings.members)
-  return {
-    scope,
-    seed: String(seed),
-    settings,
-    schedule: schedule ?? [
-      ...fixed,
-      ...drawSchedule(seed, { ...faults, members, endMs: settings.faultsEndMs }),
-    ],
-  }
+  const all = schedule ?? [
+    ...fixed,
+    ...drawSchedule(seed, { ...faults, members, endMs: settings.faultsEndMs }),
+  ]
+  return scope === 'store'
+    ? { scope, seed: String(seed), settings: { ...settings, ending }, schedule: all }
+    : { scope, seed: String(seed), settings, schedule: all }
 }
 
 export function drawSchedule(seed: bigint, options: ScheduleOptions): Schedule {
@@ -48,7 +47,7 @@ export function drawSchedule(seed: bigint, options: ScheduleOptions): Schedule {
   return fc.sample(schedules(options), { seed: random.int(2 ** 31), numRuns: 1 }).flat()
 }
 
-function drawSettings(scope: Scope, seed: bigint): Settings {
+function drawSettings(scope: Scope, seed: bigint): StoreScenario['settings'] {
   const random = seededRandom(seed).fork('settings')
   const oneOf = <T>(...choices: readonly T[]): T => pick(random, choices)
   const profile = profileOf(scope, seed)

@@ -13,12 +13,12 @@ export const planeLayer: Layer<Scenario> = {
   ...stack,
   scenarioOf: (seed) => {
     const scenario = stack.scenarioOf(seed)
-    return { ...scenario, actions: actionsOf(scenario) }
+    return { ...scenario, scope: 'plane', actions: actionsOf(scenario) }
   },
   parse: (value) => parseScenario(value, { actions: optional(actionsRule) }),
   *simplerThan(scenario, failedAtMs) {
     yield* stack.simplerThan(scenario, failedAtMs)
-    for (const actions of simplerActions(actionsOf(scenario))) yield { ...scenario, actions }
+    for (const actions of simplerActions(actionsOf(scenario))) yield { ...scenario, scope: 'plane', actions }
   },
   describe: (scenario) => [...stack.describe(scenario), ...actionsOf(scenario).map(describeAction)],
 }

@@ -36,8 +36,9 @@ const choices = {
 } as const
 
 /** A scenario that lists no actions, such as one that an earlier release saved, gets those of its seed. */
-export function actionsOf({ seed, settings, actions }: Scenario): readonly Action[] {
-  if (actions) return actions
+export function actionsOf(scenario: Scenario): readonly Action[] {
+  const { seed, settings } = scenario
+  if (scenario.scope === 'plane' && scenario.actions) return scenario.actions
   const random = seededRandom(BigInt(seed)).fork('actions')
   const drawn = [objectsWorkload, ...Array.from({ length: 3 }, () => pick(random, clusterWorkloads))]
   const endMs = Math.max(settings.faultsEndMs, startMs + 1000)

@@ -9,13 +9,13 @@ import { createEtcdClient, createStoreClient, type StoreClient } from '../../../
 import { RaftObserver, rankMembers } from '../../oracles/raft-observer.ts'
 import type { Step } from '../../../../raft/model/safety.ts'
 import { Replicas } from '../../oracles/replicas.ts'
-import { memberNames, type Settings } from '../../scenarios/scenario.ts'
+import { memberNames, type Scenario, type Settings } from '../../scenarios/scenario.ts'
 import type { Problem, Simulation } from '../../run/simulation.ts'
 import { SimMember } from './member.ts'
 
 /** The common name in the certificate of all clients. */
 export const clientName = 'simulation'
-/** Of automatic compaction, in the scenarios that use it. */
+/** How long automatic compaction keeps a revision, in the scenarios that use it. */
 export const retentionMs = 800
 
 const tls = simIdentity('store-ca', clientName)
@@ -23,7 +23,7 @@ const tls = simIdentity('store-ca', clientName)
 export const peerAddress = (host: string, port = 2380): Address => ({ host, port })
 const clientAddress = (host: string): Address => ({ host, port: 2379 })
 
-interface StoreSettings extends Settings {
+type StoreSettings = Scenario['settings'] & {
   /** Omits the reads that check each member's read index. They keep the cluster from being idle. */
   readonly isUnprobed?: boolean
 }
@@ -159,7 +159,8 @@ export class StoreCluster {
         raftTuning: tuning,
         progressEveryMs: 1000,
         ...(extraClients === 'retention' && { autoCompaction: { mode: 'periodic', retentionMs } }),
-        // The check requires five stable seconds before a change, and safety must not depend on it.
+        // `strictReconfigCheck` requires five stable seconds before a change. Safety must not depend on that
+        // check.
         strictReconfigCheck: false,
       },
       addressOf: (each, isRestart) => {

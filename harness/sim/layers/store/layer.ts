@@ -21,7 +21,7 @@ export function stackLayer(scope: Scope, shrinkRunsMax: number): Layer<Scenario>
 }
 
 /** Fewer clients, for a shorter time, with fewer kinds of requests. */
-function* simplerThan(scenario: Scenario, failedAtMs: number): Generator<Scenario> {
+function* simplerThan<S extends Scenario>(scenario: S, failedAtMs: number): Generator<S> {
   const { settings } = scenario
   const { clients, traffic = trafficKinds, clientsFromMs = 0, clientsUntilMs = Infinity } = settings
   const untilMs = Math.min(clientsUntilMs, Math.ceil(failedAtMs))
