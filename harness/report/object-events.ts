@@ -8,7 +8,7 @@ import type { Violation } from '../checkers/verdict.ts'
 
 const fieldsMax = 200
 const valueLengthMax = 200
-/** These repeat the object's name, or change with every write. */
+/** Fields that a report omits, because they repeat the object's name or change with every write. */
 const omittedPaths =
   /^(apiVersion|kind|metadata\.(name|namespace|resourceVersion|managedFields))$|\.conditions\[[^\]]*\]\.(type|last\w+Time)$/
 /** Tools such as kubectl keep a copy of the whole Secret in an annotation. */

@@ -157,7 +157,7 @@ async function runFocused(
   tally: Tally,
   traces: Traces,
 ): Promise<number> {
-  // This loads the TypeScript compiler.
+  // Imported on demand, because the module loads the TypeScript compiler.
   const { buildFocused, coverageOf } = await import('./search/focus/focused-build.ts')
   const name = `focus-${process.pid}`
   try {

@@ -44,7 +44,7 @@ export const schedulingWorkload: Workload = {
       },
       (user, { name, count, cpu, isHigh, needs }) => {
         const ports = needs === 'port' ? [{ containerPort: 80, hostPort: 8080 }] : undefined
-        // These fill a node as the CPUs would.
+        // With these factors, memory and storage fill a node as the same number of CPUs would.
         const scale = new Map([
           ['memory', 2],
           ['ephemeral-storage', 25],

@@ -53,7 +53,7 @@ export class User {
   readonly namespace: string
   /** Unique to the action. A write that includes it can be distinguished from all others. */
   readonly serial: string
-  /** They apply to every object that it builds. */
+  /** The variants of the action, which apply to every object that this user builds. */
   readonly variants: readonly Variant[]
 
   constructor(

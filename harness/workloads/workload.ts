@@ -17,7 +17,7 @@ export interface Verb {
 
 export interface Workload {
   readonly name: string
-  /** The controllers that it needs. Without any, it tests the API alone. */
+  /** The controllers that the workload needs. A workload without any tests the API alone. */
   readonly controllers: readonly string[]
   /** Runs before the first action, and is repeated until it succeeds. */
   readonly setUp?: (user: User) => Promise<unknown>

@@ -7,7 +7,7 @@ export interface LayerEntry {
   /** The value of `--layer`, and the `scope` of its scenarios. */
   readonly name: string
   readonly summary: string
-  /** Its weight when `--time` is divided among layers. */
+  /** The layer's weight when `--time` is divided among layers. */
   readonly share: number
   /** The number of seeds in `npm run test:full`. `npm test` runs the first few of the cheaper layers. */
   readonly testSeeds: number
@@ -53,7 +53,7 @@ export const layers: readonly LayerEntry[] = [
   {
     name: 'controllers',
     summary: 'controllers, schedulers and kubelets on a model API',
-    // It has more than half of all coverage counters, and many need a run that is aimed at them.
+    // This layer has more than half of all coverage counters, and many need a run that is aimed at them.
     share: 11,
     testSeeds: 34,
     load: async () => (await import('./controllers/layer.ts')).controllersLayer,

@@ -19,7 +19,7 @@ export interface LayerRunOptions {
   readonly onStart?: ((fail: (error: unknown) => void) => void) | undefined
   /** Stops the run at this time and checks what has happened so far. */
   readonly untilMs?: number | undefined
-  /** Does the same when it aborts. */
+  /** Stops the run when the signal aborts, and checks what has happened so far. */
   readonly signal?: AbortSignal | undefined
   /** Records every turn of every Raft member for the report. That is slower, and changes nothing else. */
   readonly isRecorded?: boolean | undefined
@@ -42,15 +42,15 @@ export interface Layer<S extends BaseScenario = BaseScenario> {
   /** Deterministic. A failure of the system under test is a violation in the result, never a rejection. */
   run(scenario: S, options: LayerRunOptions): Promise<SimResult<S>>
   /**
-   * Scenarios that are one step simpler, the largest step first. The driver continues from the first one
-   * that fails the same checker. It shrinks `schedule` itself, so this is for everything else.
+   * Scenarios that are one step simpler, the largest step first. The driver continues from the first one that
+   * fails the same checker. The driver shrinks `schedule` itself, so this method shrinks everything else.
    */
   simplerThan(scenario: S, failedAtMs: number): Iterable<S>
   /** Bounds shrinking by runs instead of time, so that it gives the same result on every machine. */
   readonly shrinkRunsMax: number
   /**
-   * Changes a scenario that came close to a coverage counter, so that it has a better chance to reach it.
-   * `runs` is the number of runs that have reached it so far.
+   * Changes a scenario that came close to a coverage counter, to give it a better chance of reaching the
+   * counter. `runs` is the number of runs that have reached the counter so far.
    */
   aimAt?(scenario: S, counter: string, runs: number): S | undefined
   /** Lines that describe a failing scenario apart from its schedule, such as the user's actions. */

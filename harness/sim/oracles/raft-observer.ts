@@ -43,7 +43,7 @@ export class RaftObserver {
   }
 }
 
-/** The leader first. Without one, the member with the highest term is most likely the next. */
+/** Sorts the leader first. Without a leader, the member with the highest term is most likely the next one. */
 export function rankMembers(
   names: readonly string[],
   members: ReadonlyMap<string, { readonly status: MemberState | undefined }>,

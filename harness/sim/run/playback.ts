@@ -25,7 +25,7 @@ const changesPerNameMax = 5000
 const loggedChangesMax = 200
 const reportedChangesMax = 2_000
 
-/** The namespaces of workloads begin with it. */
+/** The namespace of each workload begins with this prefix. */
 export const namespacePrefix = 'team-'
 
 export interface PlaybackOptions extends Pick<UserContext, 'nodes' | 'guests'> {

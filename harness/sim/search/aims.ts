@@ -39,7 +39,7 @@ export class Aims {
   /** Removes and returns the next scenario. A counter that no run has reached gets the most attempts. */
   take(layer: string, isWanted: (counter: string) => boolean = () => true): BaseScenario | undefined {
     const attemptOf = (counter: string): number => (this.#attempts.get(counter) ?? 0) + 1
-    // Few seeds have a live list, so those need not wait for the hundreds of other counters.
+    // Few seeds have a live list, so its counter does not wait for the hundreds of other counters.
     const rankOf = (counter: string): number =>
       isStuckCounter(counter) ? 0 : attemptOf(counter) * ((this.#runs.get(counter) ?? 0) + 1) ** 2
     const [next] = [...this.#of(layer)]

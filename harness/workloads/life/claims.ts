@@ -78,7 +78,7 @@ export class Claims {
     const [action = '', target = ''] = args
     if (action === 'recover') {
       const outcome = await machine.skedia(...args)
-      // A recovery ends the faults of the store. One that is refused ends none.
+      // A successful recovery ends the faults of the store. A refused recovery ends none.
       if (outcome.isOk) this.#hidden = []
       return outcome
     }

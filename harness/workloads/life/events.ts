@@ -10,7 +10,7 @@ type Row = readonly [kind: FaultKind, weight: number, targets?: readonly string[
 
 const processes = ['supervisor', 'm1', 'm2', 'a1', 'a2', 'c1', 's1', 'n1', 'n1', 'n1', 'p1', 'f1']
 
-/** These can hit a cluster in any state. */
+/** The events that can hit a cluster in any state. */
 const accidents: readonly Row[] = [
   ['kill', 3, processes],
   ['stop', 1, processes],

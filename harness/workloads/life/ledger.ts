@@ -40,7 +40,7 @@ export class Ledger {
   readonly #waived = new Set<Write>()
   readonly #forked = new Set<Write>()
   #attempts = 0
-  /** Where the store began that the last check found. */
+  /** The first revision of the store that the last check found. */
   #firstRevision = 0
   /** The pod whose emptyDir has the file `kept`. */
   #scratchOf: string | undefined
@@ -82,8 +82,8 @@ export class Ledger {
     for (const write of writes)
       if (waiver && write.revision > waiver.keptRevision && write.revision < firstRevision)
         this.#waived.add(write)
-    // A write after a fork may be lost with its history. One that survived must stay, but its revision need
-    // not be unique, because both histories assigned revisions.
+    // A write after a fork may be lost with its history. A write that survived must stay, but its revision
+    // need not be unique, because both histories assigned revisions.
     for (const write of writes.filter(({ revision }) => revision > this.forkRevision)) {
       this.#forked.add(write)
       if (!stored.has(write.name)) this.#waived.add(write)
@@ -105,7 +105,10 @@ export class Ledger {
     this.#firstRevision = firstRevision
   }
 
-  /** Functions that store an object, and a file of each kind. One that an event interrupts does not count. */
+  /**
+   * Functions that store an object, and a file of each kind. An attempt that an event interrupts does not
+   * count as stored.
+   */
   storesOf(round: number): readonly (() => Promise<unknown>)[] {
     const observer = this.#observer
     const { machine } = observer

@@ -135,7 +135,7 @@ async function strayRules(observer: Observer, node: string, all: readonly Pod[])
     .map((ip) => `a rule for ${ip}`)
 }
 
-/** With version 1, those of one controller. */
+/** The cgroups of the machine. With cgroup v1, only those of one controller. */
 function cgroupsOf(observer: Observer): readonly string[] {
   const { platform, root } = observer.machine
   const isV2 = platform.files.exists(`${root}/sys/fs/cgroup/cgroup.controllers`)

@@ -1,4 +1,4 @@
-/** The property: a cluster is as good after each event of its life as before. `README.md` describes it. */
+/** Checks that a cluster is as good after each event of its life as before. See `README.md`. */
 import { deployments } from '../../../lib/api/apps/deployment.ts'
 import { statefulSets } from '../../../lib/api/apps/stateful-set.ts'
 import { jobs } from '../../../lib/api/batch/job.ts'
@@ -34,7 +34,10 @@ export class Life<M extends Machine = Machine> {
   readonly log: (line: string) => void
   readonly #history = new PodHistory()
   #round = 0
-  /** The pods that show that each node takes one. The next event hits them while they terminate. */
+  /**
+   * One new pod for each node, which shows that the node accepts pods. The next event hits these pods while
+   * they terminate.
+   */
   #newcomers: readonly string[] = []
 
   constructor(site: Site<M>, random: Random, log: (line: string) => void) {
@@ -77,7 +80,8 @@ export class Life<M extends Machine = Machine> {
       await observer.sleep(event.atMs)
       // What is stored between a copy and its return would rightly be lost.
       if (event.kind === 'old-copy' || event.kind === 'move-directory') await work
-      // Any of them can be the last, because the sync of a later one could hide that it lacks its own.
+      // Each kind of file gets its turn to be stored last, because a later sync could hide that it lacks its
+      // own.
       if (event.when === 'stored') {
         const first = this.#random.int(Math.max(1, stores.length))
         for (const store of [...stores.slice(first), ...stores.slice(0, first)]) await store()
@@ -85,7 +89,8 @@ export class Life<M extends Machine = Machine> {
       const startMs = clock.monotonicMs()
       const targets = await this.#inject(event, perform)
       const isStopped = observer.machine.processes().every(({ name }) => name !== 'supervisor')
-      // One refusal makes the user start the cluster. Otherwise the rest of the round would hit nothing.
+      // After a command is refused because the cluster is stopped, the user starts the cluster. Otherwise the
+      // rest of the round would hit nothing.
       if (isStopped && targets.length === 0 && observer.site.machines.length === 1)
         await operator.run(observer.machine.address, ['up'])
       await observer.sleep(event.durationMs)
@@ -107,7 +112,7 @@ export class Life<M extends Machine = Machine> {
   /** Follows the advice until the cluster is healthy, and then checks its store. @throws LifeViolation */
   async settle(): Promise<ClusterStatus> {
     const { observer, operator, ledger } = this
-    // No advice can end these.
+    // No advice can end an isolation or a pause, so the operator ends them unprompted.
     await operator.endFaults((kind) => kind === 'isolate' || kind === 'pause')
     const status = await operator.recover()
     this.log('status shows ✓')
@@ -142,7 +147,8 @@ export class Life<M extends Machine = Machine> {
       !machine.processes().some(({ name }) => name === event.target)
     )
       return []
-    // With another member down, this one forgets writes that no majority has without it.
+    // While another member is down, a member that returns to an old copy forgets writes that a majority had
+    // only with it.
     if (event.kind === 'old-copy' && event.when) ledger.forkRevision = ledger.highestRevision
     await (event.kind === 'operation' && perform ? perform(event) : operator.suffer(machine, event))
     return [event.target]

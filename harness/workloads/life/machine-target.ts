@@ -159,7 +159,7 @@ async function fillStore(observer: Observer): Promise<Undo> {
     )
 }
 
-/** Only the operator removes it, with the command that `status` prints. */
+/** Breaks admission until the operator repairs it, with the command that `status` prints. */
 async function breakAdmission(
   observer: Observer,
   { by, of }: FaultEffect<'broken-admission'>,

@@ -13,7 +13,7 @@ export interface ContainerShell {
   /** The content survives a power cut once this resolves. */
   write(path: string, text: string): Promise<void>
   remove(path: string): Promise<void>
-  /** Makes its main process exit. */
+  /** Makes the container's main process exit. */
   crash(): Promise<void>
   /** The body of an HTTP response, through the node's DNS and Service rules. Absent in the simulation. */
   readonly fetch?: (url: string) => Promise<string>
@@ -46,7 +46,7 @@ export interface Machine {
   dir: string
   /** The store's quota. */
   readonly quotaBytes: number
-  /** A static busybox, or what stands for one. */
+  /** A static busybox. A simulated machine has only a stand-in for the file. */
   readonly busybox: Uint8Array
 
   /** Runs `skedia` on the cluster. `up` detaches. */
@@ -56,7 +56,7 @@ export interface Machine {
   shell(containerId: string): ContainerShell
   /** The cluster's processes, from the kernel's table. */
   processes(): readonly ProcessEntry[]
-  /** `pid` is as a cgroup lists it. */
+  /** Takes a pid as a cgroup lists it. */
   isStopped(pid: number): boolean
   mountPoints(): readonly string[]
   /** The firewall rules of a node. Absent in the simulation. */

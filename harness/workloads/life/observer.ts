@@ -1,4 +1,4 @@
-/** How the oracles look at a cluster, and wait for it. */
+/** The oracles' access to a cluster: reading its state, and waiting for a condition. */
 import { pods } from '../../../lib/api/core/pod.ts'
 import type { Resource } from '../../../lib/api/kind.ts'
 import { isAlreadyExists } from '../../../lib/api/meta/status.ts'

@@ -42,7 +42,7 @@ export async function checkTolerance(
       ),
     )
   }
-  // Each machine has a member, so those losses included these.
+  // Each machine has a member, so losing that many machines has already lost that many members.
   if (toleratesLosingMachines >= toleratesLosing) return
   const members = runningOf(observer).filter((name) => status.members.some((row) => row.name === name))
   for (const lost of subsetsOf(members, toleratesLosing)) await without(lost, `${lost.length} of its members`)

@@ -146,7 +146,7 @@ export function visitorsOf(round: number): {
   }
 }
 
-/** A Job of one second, on any node but these. */
+/** A Job of one second that avoids `nodes`. */
 export function jobOutside(name: string, nodes: readonly string[]): Job {
   const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'NotIn', values: [...nodes] }]
   const nodeAffinity = {

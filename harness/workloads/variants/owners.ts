@@ -38,7 +38,7 @@ export const deploymentVariants: VariantTable = {
   create: [
     selectors,
     { 'progress-deadline': { 'spec.progressDeadlineSeconds': 2 } },
-    // The first keeps the strategies of the verb frequent.
+    // `short-history` leaves the strategy alone, so that the verb's own strategies stay frequent.
     {
       'short-history': { 'spec.revisionHistoryLimit': 1 },
       percentages: { 'spec.strategy': rolling('30%', '60%') },

@@ -43,7 +43,7 @@ export const volumeVariants: VariantTable = {
 export const quotaVariants: VariantTable = {
   'toggle-quota': [
     {
-      // This one keeps quotas of Secrets frequent.
+      // Without this variant, most quotas would be scoped, and few would limit Secrets.
       'one-secret': { 'spec.hard.secrets': '1' },
       scoped: {
         'spec.hard': { pods: '1' },

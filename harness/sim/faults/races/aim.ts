@@ -2,7 +2,7 @@
 
 /** What a repeated scenario does differently. */
 export interface Aim {
-  /** If it belongs to a site, the first request that can reach it is made to. */
+  /** If this counter belongs to a site, the first request that can reach the counter gets the race for it. */
   readonly counter: string
   /** Selects other random races. */
   readonly attempt: number
@@ -30,7 +30,7 @@ export function nextAim(last: Aim | undefined, counter: string, runs: number): A
   return !last || last.counter === counter ? { counter, attempt: (last?.attempt ?? 0) + 1 } : undefined
 }
 
-/** An aim with this in place of a counter gives the requests of the site many more races. */
+/** As the `counter` of an aim, this text gives the requests of the site many more races. */
 export function racesAt(site: string): string {
   return `races at ${site}`
 }

@@ -37,7 +37,7 @@ import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
 const hiddenMsMax = Math.max(...hiddenMs)
-/** Some guards act only after a minute. That makes a run much longer, so only aimed runs have it. */
+/** Some guards act only after a minute. Hiding a watch so long slows a run, so only aimed runs do it. */
 const longHiddenMs = 100_000
 /** Long enough for a pod to start, and short enough for a run to try several sets of late watches. */
 const stallMs = 1500
@@ -139,7 +139,7 @@ export class Races {
       await meanwhile()
       // This returns to the apiserver's process, which may have been killed or paused.
       await sleep(process.platform.clock, 0)
-      // It counts as sent, so it takes effect even if its caller has given up.
+      // The transaction counts as sent, so it takes effect even if its caller has given up.
       return send(request, { ...options, signal: undefined })
     }
   }
@@ -193,7 +193,7 @@ export class Races {
   ): WatchStream<T> {
     const { storagePath } = kind
     this.#watchers.set(storagePath, (this.#watchers.get(storagePath) ?? new Set<string>()).add(role))
-    // The list before it can be of any age, so the caches of a new process need not agree.
+    // The list before a watch can be of any age, so the caches of a new process need not agree.
     if (kind.kind !== 'Lease' && this.#options.faults.occurs('race') && this.#random.int(10) === 0)
       this.#hide(role, kind)
     const leftMs = (): number => this.#hiddenLeftMs(role, kind)
@@ -220,7 +220,7 @@ export class Races {
       this.#stepOf(pick(random, firstChanges), subject),
       this.#stepOf(pick(random, secondChanges), relative),
     ]
-    // Its successor inherits the stale view, and does not know what it has written.
+    // The next leader inherits the stale view, and does not know what its predecessor has written.
     if (random.int(10) === 0) steps.push(() => this.#depose(process.name))
     const position = pick(random, [0, 1, 1, 2])
     const run = async (some: typeof steps): Promise<void> => {
@@ -269,7 +269,7 @@ export class Races {
     }
   }
 
-  /** A component does nothing if all of its watches are late, so the same few are during a period. */
+  /** A component does nothing if all of its watches are late, so each period delays only a few kinds. */
   #stall(role: string, kind: Kind): void {
     const { faults, aim } = this.#options
     if (!faults.isActive('stall')) return
@@ -286,7 +286,7 @@ export class Races {
 
   #hide(role: string, kind: Kind): void {
     const { attempt = 0 } = this.#options.aim ?? {}
-    // A component does nothing if all of its watches are that late, so an attempt has the same few.
+    // A component does nothing if all of its watches are that late, so each attempt delays only a few kinds.
     const isLong =
       attempt % 2 === 1 &&
       this.#simulation.world.random.fork(`${attempt} ${role} ${kind.storagePath}`).int(3) === 0

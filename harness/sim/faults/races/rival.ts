@@ -36,7 +36,7 @@ export class Rival {
   readonly #random: Random
   readonly #clock: Clock
   readonly #policies: readonly DeleteCallOptions['propagationPolicy'][]
-  /** The last change of each object that exists and that it may delete, by uid. */
+  /** By uid, the last change of each object that exists and that the rival may delete. */
   readonly #existing = new Map<string, ObjectChange>()
   #changeCount = 0
 
@@ -87,7 +87,7 @@ export class Rival {
     return this.#numbersOf(subject).length > 0 ? ['raise', 'replace'] : ['replace']
   }
 
-  /** Only touches an object that the run depends on. */
+  /** An object that the run depends on is only touched, whatever `change` is. */
   apply(change: Change, subject: Subject): Promise<void> {
     return this.force(this.#isExpendable(subject) ? change : 'touch', subject)
   }

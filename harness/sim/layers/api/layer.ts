@@ -40,14 +40,14 @@ import { modelStoreClient } from './model-store-client.ts'
 const choices = {
   ...limitChoices,
   hasProgress: [true, true, true, false],
-  /** Otherwise the store begins with the objects that an apiserver creates at its first start. */
+  /** If false, the store begins with the objects that an apiserver creates at its first start. */
   isStoreEmpty: [false, false, false, false, false, false, false, true],
 } as const
 
 export type ApiScenario = ActionScenario<typeof choices>
 
 const storeName = 'm1'
-/** By then the users have set up their namespaces. */
+/** The first action waits this long, so that the users have set up their namespaces. */
 const startMs = 500
 /** After this long, an allocation that no Service uses can be reclaimed. */
 const orphanAgeMs = 61_000
@@ -210,7 +210,7 @@ async function awaitBookmark(simulation: Simulation, api: ApiClient, intervalMs:
 
 /** Every address and node port that no Service uses must be available, whatever failed earlier. */
 async function claimFreeValues(simulation: Simulation, objects: ObjectLog, api: ApiClient): Promise<void> {
-  // Requests that were held back, or that are retried inside an apiserver, have ended by then.
+  // Wait for the requests that were held back, or that an apiserver is still retrying.
   await simulation.sleep(25_000)
   for (const { machine } of simulation.slots.values()) machine.clock.wallOffsetMs += orphanAgeMs
   const client = api.resource(services, `${namespacePrefix}allocations`)

@@ -15,7 +15,7 @@ import { type ModelLink, Notifier } from '../../run/model-link.ts'
 const timeoutMsDefault = 5000
 
 export interface ModelStoreOptions {
-  /** While it is closed, watches deliver nothing. */
+  /** While the gate is closed, the client's watches deliver nothing. */
   readonly gate: { readonly isClosed: boolean }
   /** False for the versions of etcd that cannot report a watch's progress. */
   readonly hasProgress: boolean

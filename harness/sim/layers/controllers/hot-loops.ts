@@ -4,7 +4,7 @@ import type { ApiBackend } from '../../../../lib/client/model/api-backend.ts'
 import type { Simulation } from '../../run/simulation.ts'
 
 const periodMs = 2000
-/** A retry with a backoff stays far below this. One without a pause exceeds it on the model API. */
+/** A retry with a backoff stays far below this count. A retry without a pause exceeds it on the model API. */
 const repeatsMax = 500
 
 export function checkingHotLoops(simulation: Simulation, backend: ApiBackend): ApiBackend {

@@ -65,7 +65,7 @@ const profiles = weights.flatMap(([profile, length]) => Array.from({ length }, (
 const onlyStalls = { ...noRequestFaults, stall: 33 }
 
 const serverName = 'a1'
-/** By then the nodes are ready. */
+/** The first action waits this long, so that the nodes are ready. */
 const startMs = 500
 /** A simulation begins at 00:00:52. */
 const firstMinuteMs = 8000

@@ -33,7 +33,7 @@ export class LeaseHolders {
   readonly #simulation: Simulation
   readonly #objects: ObjectLog
   readonly #candidates = new Map<SimProcess, Candidate>()
-  /** The processes whose last write of their Lease had that promise. */
+  /** The processes that promised, in their last write of their Lease, to fence their writes. */
   readonly #promisers = new Set<string>()
 
   constructor(simulation: Simulation, objects: ObjectLog) {

@@ -36,7 +36,7 @@ export class SimKernel implements Kernel {
     return this.mounts.view(this.#host().machine.files.view(this.#owner), this.#owner)
   }
 
-  /** No process may be running. Returns the first one. */
+  /** Call this only when no process is running. Returns the first process of the new boot. */
   boot(): HostProcess {
     this.mounts.clear()
     this.containers.clear()

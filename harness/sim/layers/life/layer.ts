@@ -1,4 +1,4 @@
-/** A cluster's life as a layer of the simulation. Its name selects the components and the events. */
+/** A cluster's life as a layer of the simulation. The layer's name selects the components and the events. */
 import { trusted } from '../../../../lib/api/meta/json.ts'
 import { type Fault, operationNames } from '../../../../lib/faults/fault.ts'
 import { messageOf } from '../../../../lib/platform/assert.ts'

@@ -44,7 +44,9 @@ export class SimLifeMachine implements Machine {
   readonly quotaBytes = 6_000_000
   /** The header of a 64-bit ELF file without program headers. */
   readonly busybox = Uint8Array.from({ length: 2000 }, (_, at) => [0x7f, 0x45, 0x4c, 0x46, 2, 1][at] ?? 0)
-  /** Its connections reach the machine's loopback, and outlast its reboots. */
+  /**
+   * The observer's platform. Its connections reach the machine's loopback, and outlast the machine's reboots.
+   */
   readonly platform: Platform
   readonly host: Host
   readonly #simulation: Simulation
@@ -198,7 +200,10 @@ export class SimLifeMachine implements Machine {
     this.platform.files.removeTree(directory)
   }
 
-  /** The user has typed `npx skedia`, and the cluster is not the default one. @throws LifeViolation */
+  /**
+   * Checks that advice can be pasted by a user who typed `npx skedia`, and whose cluster is not the default
+   * one. @throws LifeViolation
+   */
   #requirePasteable(outcome: CommandReply): CommandReply {
     const program = programOf(this.host.shell, this.platform.files)
     for (const { command } of outcome.advice.flat()) {

@@ -68,7 +68,7 @@ export class Mounts {
       link: (existing, path) => at(path).link(existing, path),
       rename: (from, to) => at(from).rename(from, to),
       remove: (path) => {
-        // The control files of a cgroup go with it, once it has no process.
+        // Removing a cgroup that has no process also removes its control files.
         const processes = `${path}/cgroup.procs`
         if (memory.exists(processes) && memory.readText(processes) === '') memory.remove(processes)
         unmountedAt(path).remove(path)

@@ -245,7 +245,7 @@ export class Operations {
     await site.life.settle()
   }
 
-  /** Simultaneous upgrades must take turns until a fault begins. Without one, they must all succeed. */
+  /** Simultaneous upgrades must take turns until a fault begins. Without a fault, they must all succeed. */
   async #upgrade(machines: readonly SimLifeMachine[]): Promise<void> {
     const site = this.#site
     const outcomes = await Promise.all(machines.map((machine) => this.#run(machine, 'upgrade')))

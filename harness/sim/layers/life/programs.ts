@@ -1,6 +1,6 @@
 /**
- * Models of the programs that a node runs. Each changes the machine's files and mounts as the real one does,
- * and syncs no more than it. A model that throws stands for exit code 1.
+ * Models of the programs that a node runs. Each changes the machine's files and mounts as the real program
+ * does, and syncs only what the real program syncs. A model that throws stands for exit code 1.
  */
 import unpackProgram from '../../../../kubelet/images/unpack.pl' with { type: 'text' }
 import { defined } from '../../../../lib/platform/assert.ts'

@@ -27,7 +27,7 @@ import { CheckedWatcher } from './watcher.ts'
 export interface ReplicaParts {
   readonly simulation: Simulation
   readonly log: CommandLog
-  /** By index: a digest of the state of the first replica that applied it. */
+  /** By index, a digest of the state of the first replica that applied that entry. */
   readonly digests: Map<number, number>
 }
 

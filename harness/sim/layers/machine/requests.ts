@@ -13,7 +13,7 @@ import { bytesOf, type Keys, type Span, textOf } from '../../../../store/model/k
 
 export interface RequestContext {
   readonly random: Random
-  /** All keys start with it. If it is empty, ranges may be open-ended. */
+  /** All keys start with this prefix. With an empty prefix, ranges may be open-ended. */
   readonly prefix: string
   readonly keyCount: number
   readonly keys: Keys

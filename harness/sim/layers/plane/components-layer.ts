@@ -21,7 +21,7 @@ import { Plane, type PlaneStore } from './plane.ts'
 
 type ComponentsScenario = ActionScenario<Record<never, never>>
 
-/** By then the nodes are ready. */
+/** The first action waits this long, so that the nodes are ready. */
 const startMs = 500
 const endMs = 4000
 
@@ -30,7 +30,7 @@ export const componentsLayer: Layer<ComponentsScenario> = {
   scenarioOf,
   run,
   shrinkRunsMax: 80,
-  // Other races are cheaper to try in the `controllers` layer.
+  // This layer aims only at one request of a run. Other random races are cheaper in the `controllers` layer.
   aimAt: (scenario, counter, runs) => {
     const aim = nextAim(scenario.aim, counter, runs)
     return aim?.attempt === 0 ? { ...scenario, aim } : undefined

@@ -1,6 +1,7 @@
 /**
  * A follower vouches only for entries that an append of the current term has matched, and a leader counts
- * only acknowledgements of its own term. Otherwise data is lost only if the logs also happen to differ.
+ * only acknowledgements of its own term. Breaking either rule loses data only if the logs also happen to
+ * differ, so both are checked directly.
  */
 import type { Message } from '../../../../raft/message.ts'
 import type { RawNode } from '../../../../raft/raw-node.ts'

@@ -35,7 +35,7 @@ export async function contendForLock(
         { ...contenders, sort: { target: 'create', order: 'ascend' } },
         options,
       )
-      // Its key is missing if the lease has expired since.
+      // The holder's key is missing if its lease has expired since it got the lock.
       if (kvs.findIndex((kv) => textOf(kv.key) === textOf(key)) > 0)
         simulation.violate(
           'locks',

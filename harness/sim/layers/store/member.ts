@@ -49,7 +49,7 @@ export class SimMember {
   readonly #options: MemberOptions
   readonly #wal: DurableLog
   readonly #frameFaults = new Map<string, FrameFaults>()
-  /** The clock of its latest process. */
+  /** The clock of the member's latest process. */
   #clock: Clock | undefined
   /** Kept after the process exits, because its last event must still be observed. */
   #running: { readonly member: StoreMember; status: RaftStatus | undefined } | undefined
@@ -95,7 +95,7 @@ export class SimMember {
     return this.slot.isAlive ? this.#running?.member : undefined
   }
 
-  /** As of its last event; undefined while it is down or starting. */
+  /** The status after the member's last event. Undefined while the member is down or starting. */
   get status(): RaftStatus | undefined {
     return this.slot.isAlive ? this.#running?.status : undefined
   }
@@ -104,7 +104,7 @@ export class SimMember {
     return this.#peerAddress
   }
 
-  /** Restarts it with a new peer address, as an operator does after `MemberUpdate`. */
+  /** Restarts the member with a new peer address, as an operator does after `MemberUpdate`. */
   moveTo(address: Address): void {
     if (address.port === this.#peerAddress.port) return
     sometimes('store: a member moves to another address')
@@ -119,7 +119,8 @@ export class SimMember {
   }
 
   /**
-   * Restarts it with a flipped bit in its WAL, which it must detect. The returned function repairs the bit.
+   * Restarts the member with a flipped bit in its WAL, which it must detect. The returned function repairs
+   * the bit.
    */
   damageWal(): (() => void) | undefined {
     const location = this.#wal.confirmedByte

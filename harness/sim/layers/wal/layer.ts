@@ -96,7 +96,7 @@ class WalPlayer implements Player<keyof typeof kinds> {
         this.#simulation.violate('durability', 'the WAL opened although it does not fit the member')
     } catch (error) {
       if (!(error instanceof WalError)) throw error
-      // These two would send the operator to another version or directory, instead of a repair.
+      // These two codes would send the operator to another version or directory, instead of to a repair.
       if (error.code === 'E_WAL_VERSION' || (error.code === 'E_WAL_FOREIGN' && memberId === id))
         this.#simulation.violate('diagnosis', `damage was reported as ${error.code}`)
     }

@@ -43,7 +43,7 @@ export interface Kernel {
   /** The files as a process sees them, given its view of the disk. */
   filesOf(disk: Files, owner: SimProcess): Files
   isReadOnly(path: string): boolean
-  /** Undefined for a program that it does not model. */
+  /** Returns undefined for a program that the kernel does not model. */
   run(caller: HostProcess, options: Parameters<Processes['run']>[0]): ReturnType<Processes['run']> | undefined
 }
 
@@ -62,7 +62,7 @@ export interface HostOptions {
 
 interface StartOptions {
   readonly parent?: number
-  /** Receives its warnings and errors. */
+  /** The file that receives the process's warnings and errors. */
   readonly logFile?: string | undefined
   /** For a process in a node's network namespace: the machine's address there. */
   readonly bridge?: string | undefined
@@ -176,7 +176,7 @@ export class Host {
     const sim = world.startProcess({ name: `${this.machine.name}/${name}`, machine: this.machine, onCrash })
     const beforeChange = (): void => {
       if (sim.isAlive) onChange(process, this)
-      // Its code runs on until the end of the event, and must have no effect.
+      // The code of a killed process runs on until the end of the event, and must not change the disk.
       if (!sim.isAlive) throw new Killed(`${sim.name} is dead`)
     }
     const disk = watchedDisk(sim.platform.disk, beforeChange)
