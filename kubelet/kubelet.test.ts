@@ -171,6 +171,43 @@ t.test('a pod that does not fit is rejected with a single status write', async (
   await node.stop()
 })
 
+t.test(
+  'a pod is not rejected for the resources of one that was deleted while the kubelet was down',
+  async (t) => {
+    const node = await nodeWith()
+    const containers = [containerOf('c', { resources: { requests: { cpu: '1500m' } } })]
+    await node.create('old', { containers })
+    await node.run(1000)
+    await node.stop()
+    node.api.remove(pods, 'default', 'old')
+    await node.create('new', { containers })
+    await node.start()
+    await node.run(2000)
+    t.match((await node.pod('new'))?.status, { phase: 'Running' })
+    await node.stop()
+  },
+)
+
+t.test('an extended resource is checked against the current Node', async (t) => {
+  const node = await nodeWith()
+  const advertise = (count: string) =>
+    node.api.change(nodes, undefined, 'n1', (found) => ({
+      ...found,
+      status: { ...found.status, allocatable: { ...found.status?.allocatable, 'example.com/dongle': count } },
+    }))
+  advertise('1')
+  await node.run(1000)
+  node.api.silenceWatches(nodes)
+  advertise('2')
+  const amounts = { 'example.com/dongle': '2' }
+  await node.create('web', {
+    containers: [containerOf('c', { resources: { requests: amounts, limits: amounts } })],
+  })
+  await node.run(1000)
+  t.match((await node.pod('web'))?.status, { phase: 'Running' })
+  await node.stop()
+})
+
 t.test('node affinity is checked against fresh node labels', async (t) => {
   const node = await nodeWith()
   const client = node.api.client.resource(nodes)

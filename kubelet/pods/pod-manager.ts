@@ -13,6 +13,8 @@ import { parseQuantity, toMilli } from '../../lib/api/meta/quantity.ts'
 import type { Node, PodStatus } from '../../lib/api/types.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
+import { untilAborted } from '../../lib/platform/async/signals.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { type AdmissionInput, admitPod, type Rejection } from './admission.ts'
 import { podsOnNode, removePod, removeSandboxLater } from './pod-removal.ts'
@@ -51,8 +53,9 @@ export class PodManager {
   readonly #entries = new Map<string, Entry>()
   /** The status of each rejected pod by uid, kept so that it can be reported again. */
   readonly #rejected = new Map<string, PodStatus>()
-  /** Pods whose admission is waiting for a fresh copy of the Node. */
+  /** Pods whose admission is waiting for the first list of pods and a fresh copy of the Node. */
   readonly #awaitingNode = new Set<string>()
+  readonly #firstList = deferred()
   /** The sandboxes of an earlier kubelet that no worker has taken over yet. */
   #unclaimed: readonly Sandbox[] = []
 
@@ -169,6 +172,7 @@ export class PodManager {
       if (!known.has(uid) && !isStaticPod(worker.pod)) this.delete(worker.pod)
     const { context } = this.#options
     this.#unclaimed = []
+    this.#firstList.resolve()
     context.cleanups.run('orphaned pods', async () => {
       for (const uid of await podsOnNode(context)) if (!this.#entries.has(uid)) this.#remove(uid)
     })
@@ -235,9 +239,10 @@ export class PodManager {
     const rejection = this.#rejectionOf(pod, this.#options.node())
     sometimes('kubelet: a pod is rejected at admission', rejection !== undefined)
     if (rejection === undefined) return true
-    // The scheduler may have seen newer node labels than this kubelet. Rejecting on stale labels would make
-    // the pod's controller recreate it in a loop.
-    if (rejection.reason === 'NodeAffinity') this.#admitByFreshNode(pod)
+    // A rejection is final. The scheduler may have seen newer labels or resources of the Node than this
+    // kubelet, and a pod that seems to hold a resource may be the checkpoint of one that was deleted.
+    const isCrowded = /^(OutOf|NodePorts)/.test(rejection.reason) && !isStaticPod(pod)
+    if (isCrowded || rejection.reason === 'NodeAffinity') this.#admitByCurrentState(pod)
     else this.#reject(pod, rejection)
     return false
   }
@@ -264,13 +269,14 @@ export class PodManager {
     }
   }
 
-  #admitByFreshNode(pod: Pod): void {
+  #admitByCurrentState(pod: Pod): void {
     const { tasks, fetchNode } = this.#options
     const uid = pod.metadata.uid
     if (this.#awaitingNode.has(uid)) return
     this.#awaitingNode.add(uid)
     tasks.run('refresh the node for admission', async (signal) => {
       try {
+        await untilAborted(this.#firstList.promise, signal)
         const rejection = this.#rejectionOf(pod, await fetchNode(signal))
         if (!this.#awaitingNode.has(uid) || this.#entries.has(uid)) return
         sometimes('kubelet: a live read of its node admits a pod', rejection === undefined)
