@@ -135,7 +135,7 @@ export class SimWorld {
       crypto: createSimCrypto({ clock, random: random.fork('crypto') }),
       disk: machine.disk.view(owner),
       files: machine.files.view(owner),
-      network: this.network.view(owner, machine.name),
+      network: this.network.view(owner, machine.name, () => clock.slowdown()),
       processes: noProcesses,
       log: this.#logOf(owner, {}),
       metrics: silentMetrics,

@@ -13,7 +13,9 @@ import {
   type PeerIdentity,
   type TlsIdentity,
 } from '../../network.ts'
+import type { Timer } from '../../clock.ts'
 import type { Random } from '../../random.ts'
+import { stretchMs } from '../../timeouts/slowdown.ts'
 import type { EventLoop, EventOwner } from '../event-loop.ts'
 import { SimEnd } from './connection.ts'
 import { callHttp, feedPipe, pipeOver, serveHttp, type SimHttpResponse, type SimHttpCall } from './http.ts'
@@ -94,7 +96,7 @@ export class SimNetwork {
   }
 
   /** The network as one process on one host sees it. */
-  view(owner: EventOwner, host: string): Network {
+  view(owner: EventOwner, host: string, slowdown: () => number): Network {
     const setTimer = (delayMs: number, callback: () => void) =>
       this.#loop.schedule({ delayUs: delayMs * 1000, label: 'network timer', owner, run: callback })
     return {
@@ -144,7 +146,7 @@ export class SimNetwork {
               onError: (error) => this.#onError(error, owner),
             }),
         }),
-      httpClient: (options) => this.#httpClient(owner, host, options.tls, options.connectTimeoutMs),
+      httpClient: (options) => this.#httpClient(owner, host, slowdown, options),
       listenBytes: (options) =>
         this.#listen(owner, options.address, {
           tls: undefined,
@@ -324,8 +326,8 @@ export class SimNetwork {
   #httpClient(
     owner: EventOwner,
     host: string,
-    tls: Partial<TlsIdentity> | undefined,
-    connectTimeoutMs: number,
+    slowdown: () => number,
+    { tls, connectTimeoutMs }: Parameters<Network['httpClient']>[0],
   ): HttpClient {
     const open = new Set<SimEnd>()
     const call = async (request: SimHttpCall, isUpgrade: boolean): Promise<SimHttpResponse> => {
@@ -337,14 +339,20 @@ export class SimNetwork {
       const end = this.#open({ owner, host, address, tls, protocol: 'http' })
       open.add(end)
       let isConnected = false
-      const timer = this.#loop.schedule({
-        delayUs: connectTimeoutMs * 1000,
-        label: 'connect timeout',
-        owner,
-        run: () => {
-          if (!isConnected) end.reset()
-        },
-      })
+      // Like the real client, it allows more time while its process is short of CPU.
+      const expireAt = (limitMs: number, elapsedMs: number): Timer =>
+        this.#loop.schedule({
+          delayUs: (limitMs - elapsedMs) * 1000,
+          label: 'connect timeout',
+          owner,
+          run: () => {
+            if (isConnected) return
+            const stretchedMs = stretchMs(connectTimeoutMs, slowdown())
+            if (stretchedMs > limitMs) timer = expireAt(stretchedMs, limitMs)
+            else end.reset()
+          },
+        })
+      let timer = expireAt(connectTimeoutMs, 0)
       try {
         // The request follows the first packet at once, so it can arrive although no reply ever does.
         const isAccepted = (): boolean => this.#accepted.has(end)
