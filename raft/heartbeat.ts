@@ -5,7 +5,7 @@ import type { HeartbeatResponse } from './message.ts'
 import * as joint from './quorum/joint.ts'
 import type { LeaderRole, RaftState } from './state.ts'
 import type { Progress } from './tracker/progress.ts'
-import { toLogIndex } from './types.ts'
+import { type MemberId, toLogIndex } from './types.ts'
 
 /** Sends all peers a heartbeat that carries the current read round's id. */
 export function broadcastHeartbeat(state: RaftState, leader: LeaderRole): void {
@@ -68,10 +68,28 @@ export function recordResponseTiming(
 export function hasQuorumContact(state: RaftState, leader: LeaderRole): boolean {
   return joint.hasQuorum(state.confState, (id) => {
     const peer = leader.progress.get(id)
-    if (!peer) return id === state.id
-    const silentMs = state.nowMs - Math.max(peer.lastContactMs, leader.quietUntilMs)
-    return silentMs < 1.5 * stretchMs(state.options.electionTimeoutMs, slowdownWith(state, peer))
+    return peer ? !isSilent(state, leader, peer, 1.5) : id === state.id
   })
+}
+
+export interface SilentPeer {
+  readonly id: MemberId
+  readonly lastContactMs: number
+}
+
+/** The peers that have not responded to this leader within the minimum election timeout. */
+export function silentPeers(state: RaftState): readonly SilentPeer[] {
+  const { role } = state
+  if (role.kind !== 'leader' || state.nowMs < state.graceUntilMs) return []
+  return [...role.progress]
+    .filter(([, peer]) => isSilent(state, role, peer, 1))
+    .map(([id, { lastContactMs }]) => ({ id, lastContactMs }))
+}
+
+/** Whether the peer has not responded for this many election timeouts. An announced pause does not count. */
+function isSilent(state: RaftState, leader: LeaderRole, peer: Progress, timeouts: number): boolean {
+  const silentMs = state.nowMs - Math.max(peer.lastContactMs, leader.quietUntilMs)
+  return silentMs >= timeouts * stretchMs(state.options.electionTimeoutMs, slowdownWith(state, peer))
 }
 
 function slowdownWith({ timing }: RaftState, peer: Progress): number {

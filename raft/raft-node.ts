@@ -122,6 +122,8 @@ export interface RaftHandlers {
   readonly onForked: (fork: Fork) => void
   /** Called after every change of role, term or known leader. */
   readonly onLeadershipChange: (change: LeadershipChange) => void
+  /** Called on the leader when a peer stops responding; see `driver/silent-peers.ts`. */
+  readonly onPeerSilent: (peer: MemberId) => void
 }
 
 export interface RaftNode {

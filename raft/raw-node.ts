@@ -23,7 +23,7 @@ import {
   ownVoteWritten,
   stepVoteRequest,
 } from './election.ts'
-import { wakeIfNeeded } from './heartbeat.ts'
+import { type SilentPeer, silentPeers, wakeIfNeeded } from './heartbeat.ts'
 import { type LogStorage, RaftLog } from './log.ts'
 import type { Message } from './message.ts'
 import * as joint from './quorum/joint.ts'
@@ -238,6 +238,11 @@ export class RawNode {
 
   get hasRecentLeader(): boolean {
     return hasRecentLeader(this.#state)
+  }
+
+  /** Empty unless this member leads. */
+  silentPeers(): readonly SilentPeer[] {
+    return silentPeers(this.#state)
   }
 
   get longestElectionTimeoutMs(): number {

@@ -7,6 +7,7 @@
  *   ["hello", version]                          ["hello", version, clusterId, memberId, name, canForward]
  *                                               ["leader", leaderId | nil, term, host | nil, port,
  *                                                [[memberId, host, port], …]]
+ *                                               ["silent", memberId]
  *   ["range", id, serializable, …range cells]   ["range", id, revision, records, more, count]
  *   ["arranged-range", …as "range"]             as "range", but sorted or filtered
  *   ["txn", id, transaction bytes]              ["txn", id, revision, succeeded, results]
@@ -23,7 +24,8 @@
  *   any request                                 ["error", id, code, text, revision | nil]
  *
  * After the hello, a member pushes a "leader" message on every leader or membership change, so clients need
- * not poll.
+ * not poll. The leader also pushes "silent" when another member stops responding. Clients before 0.9.0 ignore
+ * that message.
  */
 import { showValue } from '../lib/platform/encoding/msgpack.ts'
 import { packCells, unpackCells } from './cells.ts'

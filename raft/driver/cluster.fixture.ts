@@ -8,7 +8,7 @@ import { type SimMachine, type SimProcess, SimWorld, simIdentity } from '../../l
 import type { AppliedEntry } from '../state-machine.ts'
 import type { LeadershipChange, RaftMember, RaftNode } from '../raft-node.ts'
 import type { Term } from '../types.ts'
-import { toMemberId } from '../types.ts'
+import { type MemberId, toMemberId } from '../types.ts'
 import { openRaftNode } from './open-raft-node.ts'
 import { FakeDisk, FakeStateMachine } from './state-machine.fixture.ts'
 import type { RaftTuning } from './tuning.ts'
@@ -33,6 +33,7 @@ export class SimMember {
   /** The error from the last failed start. */
   refusal: Error | undefined
   readonly changes: LeadershipChange[] = []
+  readonly silentPeers: MemberId[] = []
   /** Number of commands forwarded to this member. */
   forwardedCount = 0
 
@@ -74,6 +75,7 @@ export class SimMember {
       .then(async (node) => {
         await node.start({
           onLeadershipChange: (change) => this.changes.push(change),
+          onPeerSilent: (peer) => this.silentPeers.push(peer),
           onForwarded: (data) => {
             this.forwardedCount += 1
             return data

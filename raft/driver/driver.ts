@@ -8,6 +8,9 @@
  * disk write starts, so the leader writes in parallel with its peers. Votes and acks are sent only once the
  * write they depend on is durable.
  *
+ * To follow an event, read `#receive`, `#run`, `#pump` and `#handle`. Each collaborator has one job and a
+ * file of its own. The constructor gives it, as callbacks, the few things that it needs from the driver.
+ *
  * A bug or a disk failure is reported to `fatal` and stops the member.
  */
 import { asError, defined, messageOf } from '../../lib/platform/assert.ts'
@@ -51,9 +54,11 @@ import { LeadershipReport } from './leadership-report.ts'
 import { MembershipWatch } from './membership-watch.ts'
 import { createRoundTripMetric, type RaftMetrics } from './metrics.ts'
 import { Reads } from './reads.ts'
+import { SilentPeers } from './silent-peers.ts'
 import { Snapshots } from './snapshots.ts'
 import { statusOf } from './status.ts'
-import { Transfers } from './transfers.ts'
+import { TickTimer } from './tick-timer.ts'
+import { mostCaughtUp, Transfers } from './transfers.ts'
 import { TurnRecorder } from './turn-recorder.ts'
 import type { RaftTuning } from './tuning.ts'
 import { createTrafficMetrics } from '../transport/traffic-metrics.ts'
@@ -87,22 +92,25 @@ export class Driver implements RaftNode {
   readonly #levels = new Map<MemberId, number>()
   readonly #parts: DriverParts
   readonly #core: RawNode
+  readonly #tasks: TaskGroup
+  readonly #tickTimer: TickTimer
+  // The way to and from the peers.
   readonly #transport: Transport
-  readonly #messagesAfterSync = new HeldMessages()
-  readonly #activity = new ActivityRecorder()
+  readonly #membership: MembershipWatch
   readonly #forkGuard: ForkGuard
-  readonly #turns: TurnRecorder | undefined
+  readonly #messagesAfterSync = new HeldMessages()
+  // The owner's calls that wait for a result.
   readonly #reads: Reads
   readonly #rpc: PeerRpc
-  readonly #membership: MembershipWatch
+  readonly #transfers: Transfers
+  // Truncating the log, and serving the peers that are behind it.
   readonly #checkpoints: Checkpoints
   readonly #snapshots: Snapshots
+  // Observers, which have no effect on the protocol.
   readonly #report: LeadershipReport
-  readonly #transfers: Transfers
-  readonly #tasks: TaskGroup
-  #timer: Timer | undefined
-  /** When `#timer` fires; Infinity if it is not set. */
-  #tickMs = Number.POSITIVE_INFINITY
+  readonly #silentPeers: SilentPeers
+  readonly #activity = new ActivityRecorder()
+  readonly #turns: TurnRecorder | undefined
   #tickedMs = 0
   #handlers: RaftHandlers | undefined
   /** Proposals accepted since the last metrics update. */
@@ -128,6 +136,7 @@ export class Driver implements RaftNode {
     this.id = core.id
     this.bulkWork = new BulkWork(clock)
     this.#tasks = new TaskGroup((error) => this.#fatal(error))
+    this.#tickTimer = new TickTimer(clock, tuning.heartbeatMs / 2, () => this.#run(() => this.#tick()))
     this.#transfers = new Transfers(clock)
     this.#reads = new Reads(clock, () => stretchMs(tuning.readTimeoutMs, core.slowdown))
     this.#rpc = new PeerRpc({
@@ -161,6 +170,11 @@ export class Driver implements RaftNode {
       onError: (error) => log.warn('checkpoint failed; the WAL is kept', { error: error.message }),
     })
     this.#report = new LeadershipReport(platform, parts.metrics)
+    this.#silentPeers = new SilentPeers({
+      core,
+      isConnected: (peer) => this.#transport.isConnected(peer),
+      onSilent: (peer) => this.#owner.onPeerSilent(peer),
+    })
     this.#turns = recorder && new TurnRecorder(recorder, core, (id) => this.#membership.nameOf(id))
     this.#transport = this.#createTransport()
     this.#forkGuard = new ForkGuard({
@@ -299,7 +313,7 @@ export class Driver implements RaftNode {
   }
 
   transferLeadership(to?: MemberId): Promise<void> {
-    const target = to ?? this.#mostCaughtUp()
+    const target = to ?? mostCaughtUp(this.#core, (id) => this.#transport.isConnected(id))
     if (!target || !this.#core.transferLeadership(target, this.#nowMs())) {
       return Promise.reject(
         new Error(
@@ -522,31 +536,13 @@ export class Driver implements RaftNode {
     this.#rpc.leaderChanged(change.leaderId)
     if (change.role !== 'leader' && change.leaderId !== undefined) this.#transfers.moved()
     this.#owner.onLeadershipChange(change)
+    this.#silentPeers.leadershipChanged(change, this.#nowMs())
   }
 
-  #mostCaughtUp(): MemberId | undefined {
-    const { role, confState } = this.#core.status()
-    if (role.kind !== 'leader') return undefined
-    const voters = [...role.progress].filter(
-      ([id]) => confState.voters.includes(id) && this.#transport.isConnected(id),
-    )
-    voters.sort(([, a], [, b]) => b.matchIndex - a.matchIndex)
-    return voters[0]?.[0]
-  }
-
-  /** Schedules the next tick. Keeps a slightly earlier timer, which costs less than a new one each time. */
   #armTimer(nowMs: number): void {
     if (this.#state === 'ended') return
-    const { heartbeatMs } = this.#parts.tuning
-    const retryMs = this.#rpc.isDirty ? nowMs + heartbeatMs / 2 : Number.POSITIVE_INFINITY
-    const tickMs = Math.max(nowMs + 1, Math.min(retryMs, this.#core.nextTickMs()))
-    if (tickMs >= this.#tickMs && tickMs < this.#tickMs + heartbeatMs / 2) return
-    this.#tickMs = tickMs
-    this.#timer?.cancel()
-    this.#timer = this.#parts.platform.clock.setTimer(tickMs - nowMs, () => {
-      this.#tickMs = Number.POSITIVE_INFINITY
-      this.#run(() => this.#tick())
-    })
+    const retryMs = this.#rpc.isDirty ? nowMs + this.#parts.tuning.heartbeatMs / 2 : Number.POSITIVE_INFINITY
+    this.#tickTimer.set(Math.max(nowMs + 1, Math.min(retryMs, this.#core.nextTickMs())), nowMs)
   }
 
   #tick(): void {
@@ -555,6 +551,7 @@ export class Driver implements RaftNode {
     const expired = this.#reads.expire(this.#core.status().leaderId !== undefined)
     this.#rpc.expire()
     if (expired.length > 0) this.#core.dropReads(new Set(expired))
+    this.#silentPeers.tick(this.#tickedMs)
     this.#transport.tick(this.#core.slowdown)
     if (this.#membership.isRemoved && this.#hasSuccessor)
       this.#removed('the removal was applied from the log')
@@ -572,7 +569,7 @@ export class Driver implements RaftNode {
   /** Stops all activity and releases resources. */
   async #end(): Promise<void> {
     this.#state = 'ended'
-    this.#timer?.cancel()
+    this.#tickTimer.cancel()
     this.#removal?.cancel()
     this.#reads.close()
     this.#rpc.close()

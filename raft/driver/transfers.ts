@@ -1,12 +1,22 @@
-/** Tracks callers that are waiting for a leadership transfer. */
+/** Chooses the target of a leadership transfer, and tracks the callers that wait for it. */
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import { DeadlineExceeded } from '../../lib/platform/clock.ts'
+import type { RawNode } from '../raw-node.ts'
 import type { MemberId } from '../types.ts'
 
 interface Waiter {
   readonly resolve: () => void
   readonly reject: (error: Error) => void
   readonly timer: Timer
+}
+
+/** The connected voter with the longest log. Undefined if there is none, or if this member does not lead. */
+export function mostCaughtUp(core: RawNode, isConnected: (id: MemberId) => boolean): MemberId | undefined {
+  const { role, confState } = core.status()
+  if (role.kind !== 'leader') return undefined
+  const voters = [...role.progress].filter(([id]) => confState.voters.includes(id) && isConnected(id))
+  voters.sort(([, a], [, b]) => b.matchIndex - a.matchIndex)
+  return voters[0]?.[0]
 }
 
 export class Transfers {

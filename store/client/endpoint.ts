@@ -60,6 +60,8 @@ export interface EndpointOptions {
 
 /** Requests never have this id. */
 const pingId = 0
+/** The messages that a member sends without a request. */
+const pushed = new Set<unknown>(['events', 'leader', 'silent'])
 
 type EndpointPlatform = { readonly clock: Clock; readonly network: Network }
 
@@ -222,7 +224,7 @@ export class Endpoint {
     try {
       const messages = decodeMessages(frame)
       // Events keep arriving when only the way to the member is cut, so they do not answer what was sent.
-      if (messages.some(([type]) => type !== 'events' && type !== 'leader')) this.#isAwaited = false
+      if (messages.some(([type]) => !pushed.has(type))) this.#isAwaited = false
       if (!this.#isAwaited) this.#detector.heard()
       for (const message of messages) this.#message(message)
       // A busy connection needs pings too, to keep the member's slowdown and revision current.

@@ -44,6 +44,7 @@ export function withKeyPrefix(store: StoreClient, { from, to }: KeyPrefixes): St
     slowdown: () => store.slowdown?.() ?? 1,
     isConnected: () => store.isConnected?.() ?? true,
     hasLeader: () => store.hasLeader?.() ?? false,
+    onSilentMember: (listener) => store.onSilentMember?.(listener),
     close: () => store.close(),
   }
 }

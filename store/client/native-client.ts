@@ -81,6 +81,7 @@ class NativeClient implements StoreClient {
   readonly #lagging = new LaggingMembers()
   /** Counts responses and batches of events, but not progress notifications. */
   readonly #traffic = new TrafficGauge()
+  readonly #silenceListeners: ((memberId: string) => void)[] = []
   #isClosed = false
 
   constructor(platform: ClientPlatform, options: StoreClientOptions) {
@@ -149,6 +150,10 @@ class NativeClient implements StoreClient {
 
   hasLeader(): boolean {
     return this.#leaderEndpoint() !== undefined
+  }
+
+  onSilentMember(listener: (memberId: string) => void): void {
+    this.#silenceListeners.push(listener)
   }
 
   slowdown(): number {
@@ -244,6 +249,10 @@ class NativeClient implements StoreClient {
   }
 
   #message(endpoint: Endpoint, message: Message): void {
+    if (message[0] === 'silent') {
+      for (const listener of this.#silenceListeners) listener(parseText(message[1], 'member id'))
+      return
+    }
     const [nowMs, events] = [this.#clock.monotonicMs(), message[3]]
     const wasBusy = this.#traffic.isBusy(nowMs)
     if (message[0] !== 'events' || !Array.isArray(events) || events.length > 0) this.#traffic.add(nowMs)

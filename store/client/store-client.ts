@@ -279,6 +279,11 @@ export interface StoreClient {
   /** Whether any member responds. Only a client that stays connected to all of them can say. */
   isConnected?(): boolean
   /**
+   * Calls `listener` when a member stops responding to the leader, which may mean that its machine is lost.
+   * This is only a hint: it can be wrong or missing, and etcd gives none.
+   */
+  onSilentMember?(listener: (memberId: string) => void): void
+  /**
    * Returns the lease id as 16 hex digits. Attached keys are deleted after `ttlSeconds` unless it is renewed.
    */
   leaseGrant(ttlSeconds: number, options?: CallOptions): Promise<string>

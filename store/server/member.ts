@@ -149,7 +149,7 @@ async function serve(
   const leaderlessMs = 3 * (config.raftTuning?.electionTimeoutMs ?? defaultTuning.electionTimeoutMs)
   const etcd = createEtcdApi({ clock, service, clusterId, memberId: id, leaderlessMs })
   const removal = deferred<string>()
-  await raft.start(raftHandlers(platform, service, removal.resolve))
+  await raft.start(raftHandlers(platform, service, server, removal.resolve))
   const gate = new StartupGate()
   const ports = await openPorts({ platform, config, service, server, etcd, gate, observer })
   const self = selfOf(config, { identity, client: ports.address })
@@ -209,10 +209,12 @@ function stallOf({ replica, fullDisk }: StoreService, { dataDir }: StoreMemberCo
 function raftHandlers(
   { log }: Platform,
   { replica, peerRequests }: StoreService,
+  server: NativeServer,
   onRemoved: (how: string) => void,
 ): RaftHandlers {
   return {
     onLeadershipChange: () => replica.leadershipChanged(),
+    onPeerSilent: (peer) => server.announceSilence(peer),
     onPeerRequest: (_from, data, response) => peerRequests.dispatch(data, response),
     // A follower's lease clock only advances with entries, so a lease stamped by it could expire immediately.
     onForwarded: (data) => withLeaseClock(data, replica.leaseClock.nowMs()),

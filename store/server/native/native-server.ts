@@ -7,6 +7,8 @@ const sessionsMax = 10_000
 
 export interface NativeServer {
   accept(connection: FrameConnection): void
+  /** Tells all clients that this member has stopped responding to the leader. */
+  announceSilence(memberId: string): void
   /** Flushes pending responses and closes all sessions. */
   close(): void
 }
@@ -21,6 +23,9 @@ export function createNativeServer(options: Omit<SessionOptions, 'onEnd'>): Nati
     accept: (connection) => {
       if (sessions.size >= sessionsMax) connection.close()
       else sessions.add(new Session(connection, { ...options, onEnd }))
+    },
+    announceSilence: (memberId) => {
+      for (const session of sessions) session.sendSilence(memberId)
     },
     close: () => {
       for (const session of [...sessions]) session.close()

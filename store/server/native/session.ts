@@ -99,6 +99,10 @@ export class Session {
     if (this.#hasHello) this.#send(leaderMessage(replica.leaderHint(), replica.endpoints()), 64)
   }
 
+  sendSilence(memberId: string): void {
+    if (this.#hasHello) this.#send(['silent', memberId], 32)
+  }
+
   #flush(): void {
     if (this.#outgoing.length === 0 || this.#isEnded) return
     const [messages, bytes] = [this.#outgoing, this.#outgoingBytes]
