@@ -41,6 +41,7 @@ import { type Documents, serveNonResource } from './endpoints/non-resource.ts'
 import { exposeServer } from './endpoints/server-metrics.ts'
 import { KindRegistry } from './kind-registry.ts'
 import { confirmTerm, withFencedPaths } from './leadership/fenced-requests.ts'
+import { askHoldersOnSilence } from './leadership/roll-call.ts'
 import { Descriptions } from './openapi/descriptions.ts'
 import { OpenApi } from './openapi/openapi.ts'
 import type { Parts } from './parts.ts'
@@ -301,6 +302,7 @@ function startTasks(parts: Parts): void {
     await bootstrapUntilDone(parts, signal)
     await Promise.all([runIdentity(parts, signal), reconcileFlowObjects(parts, signal)])
   })
+  askHoldersOnSilence(parts)
   tasks.run('custom resources', (signal) => parts.customResources.run(signal))
   tasks.run('aggregated APIs', (signal) => parts.aggregator.run(signal))
   const intervalMs = config.compactionIntervalMs ?? compactionIntervalMsDefault

@@ -33,6 +33,10 @@ export interface TermRecord {
   readonly isOverlapping?: boolean | undefined
   /** Added by an apiserver when the holder's connection has closed. */
   readonly isDisconnected?: boolean | undefined
+  /** The holder's recent renewals were punctual, and it renews at once when it is asked to. */
+  readonly isPrompt?: boolean | undefined
+  /** Added by an apiserver to ask a prompt holder for a renewal, because a machine may have been lost. */
+  readonly isAsked?: boolean | undefined
 }
 
 export function withTermRecord<L extends Lease>(lease: L, record: TermRecord): L {
@@ -59,6 +63,8 @@ export function termRecordOf(lease: Lease | undefined): TermRecord | undefined {
     renewsWithinMs: typeof record.renewsWithinMs === 'number' ? record.renewsWithinMs : undefined,
     isOverlapping: record.isOverlapping === true,
     isDisconnected: record.isDisconnected === true,
+    isPrompt: record.isPrompt === true,
+    isAsked: record.isAsked === true,
   }
 }
 

@@ -368,7 +368,8 @@ class Elector {
     const { clock } = this.#platform
     const { view } = this
     const isOver = (): boolean => signal.aborted || !holds(this.#holder.term, view)
-    const isDue = (): boolean => isOver() || this.#isRenewalDue || view.record?.isDisconnected === true
+    const isDoubted = (): boolean => Boolean(view.record?.isDisconnected || view.record?.isAsked)
+    const isDue = (): boolean => isOver() || this.#isRenewalDue || isDoubted()
     // A standby takes over sooner than the client gives up on a silent apiserver.
     const isHedged = this.#config.takesOverEarly
     const renew = (): Promise<boolean> =>

@@ -33,6 +33,8 @@ const hurriedPeriodMs = 1000
  * merely busy, and reaches the Lease's duration on a starved one, where a needless takeover costs the most.
  */
 const marginStepMs = 150
+/** A leader whose renewals are later than this might not answer a request for one in time. */
+const promptLatenessMs = 100
 
 export class LeaseTiming {
   readonly configured: LeaderElectionTimings
@@ -102,6 +104,11 @@ export class LeaseTiming {
   #canHurry(): boolean {
     const isPunctual = this.#latenessMs < silencesMs.requests && this.slowdown() === 1
     return isPunctual && hurriedPeriodMs < this.configured.retryPeriodMs
+  }
+
+  /** Whether the leader can promise to renew at once when an apiserver asks it to. */
+  isPrompt(): boolean {
+    return this.#latenessMs < promptLatenessMs && this.slowdown() === 1
   }
 
   /** How long the renewal after `lease` can take to appear, judging by the recent ones. */

@@ -9,7 +9,7 @@ import { durationMsOf, type LeaseTiming, toSeconds } from './lease-timing.ts'
 export interface LeaseWriter {
   readonly identity: string
   readonly takesOverEarly: boolean
-  readonly timing: Pick<LeaseTiming, 'configured' | 'renewsWithinMs'>
+  readonly timing: Pick<LeaseTiming, 'configured' | 'renewsWithinMs' | 'isPrompt'>
 }
 
 /**
@@ -48,9 +48,11 @@ export function leasesFor(
   const isDrained = mode.kind === 'fenced' && sentMs - mode.sinceMs >= durationMs
   const hasStarted = role.kind === 'holder' && role.hasStarted
   const withinMs = hasStarted ? timing.renewsWithinMs(next) : durationMsOf(timing.configured, next)
+  const isPromised = takesOverEarly && canFence && isDrained
   const lease = withTermRecord(next, {
     id,
-    renewsWithinMs: takesOverEarly && canFence && isDrained ? withinMs : undefined,
+    renewsWithinMs: isPromised ? withinMs : undefined,
+    isPrompt: (isPromised && hasStarted && timing.isPrompt()) || undefined,
     isOverlapping: sentMs < waitsUntilMs || undefined,
   })
   return { lease, fallbacks: [withoutTermRecord(plain), plain] }

@@ -2,7 +2,7 @@
  * Decides when a standby takes a fenced holder for failed: its connection has closed, or a renewal is
  * overdue. A slow apiserver or store has the same symptoms, so the standby first reads the Lease several
  * times. It suspects the holder only if the API serves all of these reads, which shows that the holder could
- * have renewed.
+ * have renewed. A renewal for which an apiserver has asked is overdue at once.
  */
 import type { Lease } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -20,7 +20,9 @@ const roundMsMax = 500
  * The number of confirming reads. A holder that still runs renews at once when its connection is reported as
  * closed, so few are needed. An overdue renewal needs more, because the holder may merely be busy.
  */
-const rounds = { disconnected: 2, overdue: 7 }
+const rounds = { disconnected: 2, asked: 3, overdue: 7 }
+/** The shorter count of `asked` needs reads as fast as this. Slower reads show that the machine is loaded. */
+const fastReadMs = 50
 
 /**
  * Returns the version of the Lease whose holder seems to have failed. Returns undefined if the holder does
@@ -42,7 +44,8 @@ export async function awaitSuspicion(
     // A holder that is still filling its caches sets `renewsWithinMs` to the Lease's whole duration.
     const isBusy = record.renewsWithinMs >= (lease?.spec?.leaseDurationSeconds ?? 0) * 1000
     const needed = record.isDisconnected && !isBusy ? rounds.disconnected : rounds.overdue
-    for (let round = 0; round < needed; ) {
+    let fastReads = 0
+    for (let round = 0; round < needed && !(record.isAsked && fastReads === rounds.asked); ) {
       await view.wait(Math.min(stretchMs(roundMs, clock.slowdown()), roundMsMax), signal, hasChanged)
       if (hasChanged()) break
       if (round === 0 && !signal.aborted) onDoubt()
@@ -55,6 +58,7 @@ export async function awaitSuspicion(
       if (!isRead || readMs > deadlinesMs.ping) return undefined
       // On a loaded machine some reads are always slow. Starting over after each would prevent any takeover.
       round += readMs > silencesMs.requests ? 0.5 : 1
+      if (readMs < fastReadMs) fastReads += 1
     }
     if (!hasChanged()) return lease
   }

@@ -35,6 +35,11 @@ const mapOf = (name: string) => ({ apiVersion: 'v1', kind: 'ConfigMap', metadata
 async function setUp(first: Partial<LeaderElectionOptions> = {}, { canFailOver = false } = {}) {
   const world = new SimWorld(1n)
   const servers = new ServerWorld(world)
+  const listeners: ((memberId: string) => void)[] = []
+  Object.assign(servers.store, { onSilentMember: (listener: () => void) => listeners.push(listener) })
+  const reportSilence = () => {
+    for (const listener of listeners) listener('m1')
+  }
   await servers.start('a1')
   await servers.start('a2')
   const events: TraceEvent[] = []
@@ -90,7 +95,20 @@ async function setUp(first: Partial<LeaderElectionOptions> = {}, { canFailOver =
   const user = connect('user', 'a2')
   const allLeases = user.client.resource(leases, 'kube-system')
   const record = async () => termRecordOf(await servers.settle(allLeases.get('test')))
-  return { world, servers, c1, c2, user, allLeases, connect, candidate, untilLeads, record, events }
+  return {
+    world,
+    servers,
+    c1,
+    c2,
+    user,
+    allLeases,
+    connect,
+    candidate,
+    untilLeads,
+    record,
+    events,
+    reportSilence,
+  }
 }
 
 t.test('an idle leader writes only its renewals, and is replaced at once when it is killed', async (t) => {
@@ -156,6 +174,56 @@ t.test('a frozen leader that had work is replaced within 2 s', async (t) => {
   await world.run(50)
   world.pause(c1.process)
   t.ok((await untilLeads(c2)) < 2000)
+})
+
+t.test('when a store member falls silent, a frozen leader is replaced within 0.4 s', async (t) => {
+  const { world, c1, c2, untilLeads, reportSilence } = await setUp()
+  world.pause(c1.process)
+  reportSilence()
+  t.ok((await untilLeads(c2)) < 400)
+})
+
+t.test('a leader that runs keeps its Lease, however often store members fall silent', async (t) => {
+  const { world, c1, c2, record, reportSilence } = await setUp()
+  for (let round = 0; round < 100; round += 1) {
+    reportSilence()
+    await world.run(round * 7)
+  }
+  t.same([c1.terms.length, c2.terms.length], [1, 0])
+  t.match(await record(), { isPrompt: true, isAsked: false })
+})
+
+t.test('a leader whose last renewal was late is not asked to renew', async (t) => {
+  const { world, c1, c2, record, reportSilence } = await setUp()
+  world.pause(c1.process)
+  await world.run(1800)
+  world.resume(c1.process)
+  await world.run(2200)
+  world.pause(c1.process)
+  reportSilence()
+  await world.run(1000)
+  t.match(await record(), { isPrompt: false, isAsked: false })
+  t.equal(c2.terms.length, 0)
+})
+
+t.test('a leader that was asked to renew gets more time if the reads of its standby are slow', async (t) => {
+  const { world, servers, c1, c2, user, reportSilence } = await setUp()
+  const range = servers.store.range.bind(servers.store)
+  servers.store.range = (request) => sleep(user.process.platform.clock, 60).then(() => range(request))
+  world.pause(c1.process)
+  reportSilence()
+  await world.run(1000)
+  world.resume(c1.process)
+  await world.run(5000)
+  t.same([c1.terms.length, c2.terms.length], [1, 0])
+})
+
+t.test('a leader with an explicit timing is not asked to renew', async (t) => {
+  const { world, c1, record, reportSilence } = await setUp({ settings: { leaseDurationMs: 15_000 } })
+  world.pause(c1.process)
+  reportSilence()
+  await world.run(1000)
+  t.match(await record(), { isAsked: false })
 })
 
 t.test('a leader keeps its Lease when its apiserver falls silent, and later returns there', async (t) => {
