@@ -53,6 +53,22 @@ t.test('a watch returns to the local server, and then survives the loss of the o
   t.match(await world.settle(local.read()), { type: 'ADDED' })
 })
 
+t.test('watches leave a silent server before its requests are abandoned', async (t) => {
+  const world = await new TestWorld(2n).serve()
+  const { client } = world.client('k', { isEager: true, localServer: 'http://a2:6443' })
+  const maps = client.resource(configMaps, 'default')
+  const watch = await world.settle(maps.watch({ resourceVersion: '0' }))
+  world.network.links.cut('a2', 'k')
+  const startMs = world.nowMs
+  const failedAfterMs = (work: Promise<unknown>) =>
+    work.then(
+      () => Number.NaN,
+      () => Math.round((world.nowMs - startMs) / 100) * 100,
+    )
+  const failures = [failedAfterMs(watch.read()), failedAfterMs(maps.create(map('a')))]
+  t.same(await world.settle(Promise.all(failures)), [800, 1300])
+})
+
 t.test('a write whose response was lost is not retried', async (t) => {
   const world = await new TestWorld(3n).serve()
   world.api.intercept = () => ({ type: 'lose-response' })

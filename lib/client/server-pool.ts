@@ -8,8 +8,9 @@
  *
  * An *eager* pool with several servers probes readiness, and much sooner. It leaves a server that is unready
  * or late only for one that has just responded promptly, so a cluster that is slow everywhere moves nobody.
- * It also abandons the requests in flight there, which suits only callers that retry. It probes soonest while
- * a request waits, and latest when its watches have had little traffic.
+ * Its watches move first, because they resume without loss. Later it also abandons the requests in flight
+ * there, which suits only callers that retry. It probes soonest while a request waits, and latest when its
+ * watches have had little traffic.
  *
  * If one of its servers is *local*, an eager pool starts there, and returns there with its watches. The loss
  * of another machine then does not interrupt this process.
@@ -25,7 +26,7 @@ import {
 } from '../platform/timeouts/liveness.ts'
 import { NetworkError } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
-import { toSlowdown } from '../platform/timeouts/slowdown.ts'
+import { stretched, toSlowdown } from '../platform/timeouts/slowdown.ts'
 import { TrafficGauge } from '../platform/timeouts/traffic-gauge.ts'
 
 /** A probe may take this many times as long as the server's slowest recent one. */
@@ -35,6 +36,10 @@ const halfLifeMs = 5000
  * Longer than the period of a leader's renewals, so that neither it nor its standby probes an idle server.
  */
 const idleSilenceMs = 2500
+const busySilenceMs = 500
+/** Watches leave a server whose probe takes this much longer than `watchTolerance` times its recent ones. */
+const watchPatienceMs = 500
+const watchTolerance = 5
 
 /** The local server must pass this many probes in a row, so that one which flaps moves nobody. */
 const passesBeforeReturn = 2
@@ -53,6 +58,8 @@ interface Server {
   /** The probe in flight. It resolves with whether the server is healthy. */
   probe: Promise<boolean> | undefined
   isSuspected: boolean
+  /** How many responses and events have shown it to be healthy. */
+  heardCount: number
   /** A frozen server answers no probe, so only a slow one raises this. */
   slowestProbe: { readonly durationMs: number; readonly atMs: number }
 }
@@ -120,6 +127,7 @@ export class ServerPool {
     const server = this.#byUrl.get(url)
     if (server === undefined || !isHealthy) return
     server.isSuspected = false
+    server.heardCount += 1
     const nowMs = this.#options.clock.monotonicMs()
     this.#traffic.add(nowMs)
     this.#wasBusy = this.#traffic.isBusy(nowMs)
@@ -166,21 +174,18 @@ export class ServerPool {
         if (this.#isEager && server.requests.size > 0) return silencesMs.requests
         if (server.streams.size === 0) return undefined
         if (!this.#isEager) return silenceMs ?? silencesMs.nothing
-        return silenceMs ?? (this.#wasBusy ? silencesMs.watches : idleSilenceMs)
+        return silenceMs ?? (this.#wasBusy ? busySilenceMs : idleSilenceMs)
       },
       slowdown: () =>
         Math.max(
           clock.slowdown(),
           toSlowdown((probeTolerance * this.#recentProbeMs(server)) / deadlinesMs.ping),
         ),
-      ping: () =>
-        void this.#probe(server).then(
-          (isHealthy) => isHealthy || this.#suspect(server, 'has failed its readiness probe'),
-        ),
+      ping: () => this.#ping(server),
       onSuspect: (silentMs) => {
         const reason = `has been silent for ${Math.round(silentMs)} ms`
         if (server.probe) this.#contact.failed(`${url} ${reason}`)
-        this.#suspect(server, reason)
+        this.#suspect(server, reason, 'everything')
       },
     })
     const server: Server = {
@@ -190,9 +195,23 @@ export class ServerPool {
       detector,
       probe: undefined,
       isSuspected: false,
+      heardCount: 0,
       slowestProbe: { durationMs: 0, atMs: 0 },
     }
     return server
+  }
+
+  #ping(server: Server): void {
+    const patienceMs = watchPatienceMs + watchTolerance * this.#recentProbeMs(server)
+    const heardCount = server.heardCount
+    const late = stretched(this.#options.clock).setTimer(patienceMs, () => {
+      if (server.heardCount === heardCount)
+        this.#suspect(server, 'is late with its readiness probe', 'watches')
+    })
+    void this.#probe(server).then((isHealthy) => {
+      late.cancel()
+      if (!isHealthy) this.#suspect(server, 'has failed its readiness probe', 'everything')
+    })
   }
 
   /** The responses of other servers drive this, so it needs no timer. */
@@ -245,7 +264,8 @@ export class ServerPool {
     return server.probe
   }
 
-  #suspect(server: Server, reason: string): void {
+  /** Moves to another server if that responds promptly. Pinned streams move only with `everything`. */
+  #suspect(server: Server, reason: string, moved: 'watches' | 'everything'): void {
     if (!this.#isEager || this.#isClosed || server.requests.size + server.streams.size === 0) return
     const { clock, log } = this.#options
     const startMs = clock.monotonicMs()
@@ -262,15 +282,15 @@ export class ServerPool {
         if (server === this.#local || this.current() !== this.#local?.url)
           this.#preferred = this.servers.indexOf(other.url)
         const error = new NetworkError({ code: 'ETIMEDOUT', message, maybeDelivered: true })
-        failAll(server.streams, error)
-        failAll(server.requests, error)
+        failAll(server.streams, error, (fail) => moved === 'everything' || !fail.isPinned)
+        if (moved === 'everything') failAll(server.requests, error)
       })
     }
   }
 }
 
-function failAll(waiting: Set<Fail> | undefined, error: NetworkError): void {
-  for (const fail of [...(waiting ?? [])]) if (waiting?.delete(fail)) fail(error)
+function failAll(waiting: Set<Fail> | undefined, error: NetworkError, isChosen = (_: Fail) => true): void {
+  for (const fail of [...(waiting ?? [])].filter(isChosen)) if (waiting?.delete(fail)) fail(error)
 }
 
 /** Converts to a NetworkError. After a timeout or an unknown error, the request may have been delivered. */

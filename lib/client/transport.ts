@@ -142,10 +142,12 @@ export class Transport {
   /** The second request counts only if it succeeds. The first stays open, for the pool to notice. */
   #hedged(request: TransportRequest): Promise<unknown> {
     return new Promise((resolve, reject) => {
+      // Chosen now: if the pool moves meanwhile, its alternative may be the server of the first request.
+      const server = this.pool.alternative()
       let second: AbortController | undefined
       const timer = stretched(livenessClock(this.platform.clock)).setTimer(silencesMs.requests, () => {
         second = new AbortController()
-        const hedge = { ...request, server: this.pool.alternative(), signal: second.signal }
+        const hedge = { ...request, server, signal: second.signal }
         this.#json(hedge, 0).then(resolve, () => {})
       })
       void this.#json(request, tooManyRequestsRetriesMax)
