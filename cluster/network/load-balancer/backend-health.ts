@@ -1,10 +1,11 @@
 /**
- * What the load balancer believes about one backend, and when that costs the backend its connections. Pure;
+ * The health of one backend of the load balancer, and the rule for closing its connections. Pure;
  * all times are on the monotonic clock.
  *
- * Only a ready backend gets new connections while there is one. Clients such as client-go never leave an open
- * connection, so a backend that keeps failing also loses those. That fails their requests in flight, which is
- * why a backend that may only be busy keeps them for longer.
+ * While any backend is ready, only ready backends get new connections. Clients such as client-go never leave
+ * an open connection, so the load balancer also *evicts* a backend that keeps failing: it closes the
+ * backend's connections. An eviction fails the requests in flight, so a backend that may only be busy gets
+ * more time.
  */
 import { assert, unreachable } from '../../../lib/platform/assert.ts'
 import { deadlinesMs, silencesMs } from '../../../lib/platform/timeouts/liveness.ts'
@@ -18,11 +19,11 @@ export type Health =
 
 /** No health check has passed since `sinceMs`. */
 export type Failing =
-  /** It reports that it is not ready. */
+  /** The backend reports that it is not ready. */
   | { readonly kind: 'unready'; readonly sinceMs: number }
   /** A health check or a connection attempt is overdue. */
   | { readonly kind: 'silent'; readonly sinceMs: number }
-  /** It refuses connections, or was silent for so long that it lost them. */
+  /** The backend refuses connections, or has been evicted for its silence. */
   | { readonly kind: 'dead'; readonly sinceMs: number; readonly reason: string }
 
 /** `startMs` is when the health check or the connection attempt began. */
@@ -70,7 +71,7 @@ export interface Circumstances {
   readonly backends: readonly Health[]
   /** When the backend last sent anything to a client. */
   readonly lastDataMs: number
-  /** Whether its process may be computing, or waiting for a CPU. */
+  /** Whether the backend's process may be computing, or waiting for a CPU or for the store. */
   readonly mayBeBusy: boolean
 }
 
@@ -81,9 +82,9 @@ export function shouldEvict(health: Health, circumstances: Circumstances): boole
   /** Whether one timeout and `moreMs` have passed since `startMs`. */
   const isOver = (startMs: number, moreMs = 0): boolean =>
     nowMs - startMs >= stretchMs(timeoutMs + moreMs, slowdown)
-  // All backends fail together when the store does, and all seem late when this process is. Moving the
+  // All backends fail together when the store does, and all seem late when the load balancer is. Moving the
   // clients helps only if another backend has been ready for a whole timeout, and has passed a check since
-  // this one failed.
+  // this backend failed.
   const hasAlternative = backends.some(
     (other) => other.kind === 'ready' && isOver(other.sinceMs) && other.checkedMs > health.sinceMs,
   )

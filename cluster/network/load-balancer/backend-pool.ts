@@ -18,11 +18,11 @@ export class Backend {
   readonly name: string
   /** A close function for each open connection. */
   readonly connections = new Set<() => void>()
-  /** When it last sent anything to a client, on the monotonic clock. */
+  /** When the backend last sent anything to a client, on the monotonic clock. */
   lastDataMs = Number.NEGATIVE_INFINITY
-  /** When a client last sent anything to it. */
+  /** When a client last sent anything to the backend. */
   lastRequestMs = Number.NEGATIVE_INFINITY
-  /** The latency of the last health check that it passed. */
+  /** The latency of the last health check that passed. */
   lastCheckTookMs = 0
   /** The newest connection has had no response yet. */
   hasIgnoredConnection = false
@@ -42,7 +42,7 @@ export class Backend {
     return this.#checks.kind === 'removed'
   }
 
-  /** Whether its health was last checked before a pause. */
+  /** Whether the health checks are paused, or have had no result since they were resumed. */
   get isOutdated(): boolean {
     return 'result' in this.#checks
   }
@@ -64,7 +64,7 @@ export class Backend {
     this.#closeConnections()
   }
 
-  /** Resolves when the health checks must go on. */
+  /** Pauses the health checks. Resolves when `refresh` or `remove` ends the pause. */
   pause(): Promise<void> {
     return new Promise((resume) => {
       if (this.isRemoved) resume()
@@ -72,7 +72,7 @@ export class Backend {
     })
   }
 
-  /** Resolves when its health is current, which after a pause takes one health check. */
+  /** Resolves when `health` is current. If the health checks were paused, that takes one check. */
   async refresh(): Promise<void> {
     const checks = this.#checks
     if (checks.kind === 'paused') {
@@ -82,7 +82,7 @@ export class Backend {
     if ('result' in checks) await checks.result.promise
   }
 
-  /** Releases whoever waits for the previous state to end. */
+  /** Also resolves the promises of `pause` and `refresh` that wait for the previous state to end. */
   #setChecks(next: Checks): void {
     if (this.#checks.kind === 'paused') this.#checks.resume()
     if ('result' in this.#checks) this.#checks.result.resolve()
@@ -112,7 +112,7 @@ export class BackendPool {
     this.#preferredHost = preferredHost
   }
 
-  /** Resolves when a backend is known to be ready, or else when all states are current. */
+  /** Resolves when a backend is known to be ready, or else when the health of all backends is current. */
   refresh(): Promise<unknown> {
     const isReady = deferred<void>()
     const near = this.backends.filter(({ address }) => address.host === this.#preferredHost)
@@ -125,8 +125,8 @@ export class BackendPool {
   }
 
   /**
-   * The backends in order of preference: by state, then fewest connections, then round-robin. Dead ones are
-   * still tried last, because they may have restarted since the last check.
+   * The backends in order of preference: by state, then fewest connections, then round-robin. Dead backends
+   * are still tried last, because they may have restarted since the last check.
    */
   candidates(): readonly Backend[] {
     this.#turn += 1

@@ -1,4 +1,4 @@
-/** Health-checks one apiserver with `/readyz`, and acts on what `backend-health.ts` makes of the results. */
+/** Health-checks one apiserver with `/readyz`, and closes its connections when it has failed. */
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { type Clock, DeadlineExceeded, sleep } from '../../../lib/platform/clock.ts'
 import { backoffs, deadlinesMs, silencesMs } from '../../../lib/platform/timeouts/liveness.ts'
@@ -9,22 +9,21 @@ import { stretched, stretchMs } from '../../../lib/platform/timeouts/slowdown.ts
 import { fetchText } from '../../../lib/platform/connections/http-text.ts'
 import type { AdaptiveTimeout } from './adaptive-timeout.ts'
 import { shouldEvict } from './backend-health.ts'
-import type { Backend, BackendPool } from './backend-pool.ts'
+import type { Backend } from './backend-pool.ts'
+import { hasStopped, type ObservedBackend } from './stopped-backend.ts'
 
-export interface BackendWatch {
-  readonly backend: Backend
-  readonly pool: BackendPool
+export interface BackendWatch extends ObservedBackend {
   readonly newClient: () => HttpClient
   readonly timeout: AdaptiveTimeout
   readonly hasClients: () => boolean
-  /** See `LoadBalancerConfig`. */
-  readonly isBusy: () => boolean | undefined
 }
 
 type WatchPlatform = Pick<Platform, 'clock' | 'log' | 'network'>
 
-/** Under load, some request is nearly always in flight. Only a silence this long suggests a failure. */
+/** Under load, some request is nearly always unanswered. Only a silence this long causes an early check. */
 const suspiciousSilenceMs = 20
+/** If a health check takes longer than this, the load balancer looks at the backend's process. */
+const lateCheckMs = 50
 
 /** Runs until `signal` aborts. */
 export async function watchBackend(
@@ -40,7 +39,8 @@ export async function watchBackend(
     while (!signal.aborted && !backend.isRemoved) {
       const before = backend.health.kind
       // A process that is out of file descriptors accepts no connection, but still answers health checks on
-      // the one that it has. So after a client's connection has got no response, check on a new connection.
+      // the connection that it has. So after a client's connection has got no response, check on a new
+      // connection.
       if (backend.hasIgnoredConnection) {
         backend.hasIgnoredConnection = false
         client.close()
@@ -63,7 +63,10 @@ export async function watchBackend(
   }
 }
 
-/** A backend that is in use is checked early when a client waits for it. An idle one costs no extra timer. */
+/**
+ * Waits for the next health check. The wait ends early if a client's request is unanswered. That is looked
+ * for only after recent requests, so an idle backend costs no extra timer.
+ */
 async function untilCheckIsDue(clock: Clock, backend: Backend, signal: AbortSignal): Promise<void> {
   const looks = clock.monotonicMs() - backend.lastRequestMs < silencesMs.requests ? 5 : 1
   for (let look = 0; look < looks; look += 1) {
@@ -82,6 +85,7 @@ async function checkOnce(
 ): Promise<void> {
   const { backend, timeout, pool } = watch
   const startMs = clock.monotonicMs()
+  /** The backend's machine or process has responded to something else during this check. */
   let isReachable = false
   const evictIfFailed = (): void => {
     const circumstances = {
@@ -90,23 +94,19 @@ async function checkOnce(
       timeoutMs: timeout.ms,
       backends: pool.backends.map(({ health }) => health),
       lastDataMs: backend.lastDataMs,
-      mayBeBusy: watch.isBusy() ?? isReachable,
+      mayBeBusy: isReachable || watch.activity() === 'busy',
     }
-    if (!shouldEvict(backend.health, circumstances)) return
-    const { name, health, connections } = backend
-    if (connections.size > 0)
-      log.info(`closing the connections of ${name}`, { state: health.kind, count: connections.size })
-    backend.evict()
+    if (shouldEvict(backend.health, circumstances)) evict(log, backend)
   }
   const onOverdue = (): void => {
     backend.record({ kind: 'overdue', startMs })
     evictIfFailed()
     overdue = clock.setTimer(backoffs.urgent.maxMs, onOverdue)
   }
-  // A busy process cannot be told from a frozen one over the network. But the kernel accepts connections for
-  // both, and not for a machine that is down or cut off, which need not be waited for.
+  // Over the network, a busy process cannot be told from a frozen one, because the kernel accepts connections
+  // for both. A machine that is down or cut off accepts none, so its backend gets no extra time.
   const probeMachine = (): void => {
-    if (watch.isBusy() !== undefined) return
+    if (watch.activity() !== undefined) return
     const timeoutMs = stretchMs(timeout.ms, clock.slowdown())
     network.dialBytes({ address: backend.address, timeoutMs, signal }).then(
       (connection) => {
@@ -116,8 +116,20 @@ async function checkOnce(
       () => {},
     )
   }
+  let observing: AbortController | undefined
+  const observeProcess = (): void => {
+    if (backend.health.kind === 'dead' || watch.activity() === undefined) return
+    observing = new AbortController()
+    untilStopped(clock, watch, () => (isReachable = true), observing.signal).then(
+      () => {
+        backend.record({ kind: 'overdue', startMs })
+        evict(log, backend)
+      },
+      () => {}, // the health check has ended
+    )
+  }
   let overdue = clock.setTimer(timeout.ms, onOverdue)
-  const late = clock.setTimer(timeout.ms / 2, probeMachine)
+  const timers = [clock.setTimer(lateCheckMs, observeProcess), clock.setTimer(timeout.ms / 2, probeMachine)]
   try {
     const request = {
       url: `https://${backend.name}/readyz`,
@@ -126,21 +138,48 @@ async function checkOnce(
     }
     const { status } = await fetchText({ clock }, client, request)
     const nowMs = clock.monotonicMs()
-    // The latency of a backend that is recovering says nothing about the load of the machine.
-    if (status === 200 && backend.health.kind !== 'dead') {
-      // Nor does a single slow check that was still in time: an election in the store causes those.
-      const tookMs = nowMs - startMs
-      timeout.record(tookMs < timeout.ms ? Math.min(tookMs, backend.lastCheckTookMs) : tookMs)
-      backend.lastCheckTookMs = tookMs
-    }
+    if (status === 200) recordLatency(watch, nowMs - startMs)
     backend.record(status === 200 ? { kind: 'passed', nowMs } : { kind: 'failed', startMs })
   } catch (error) {
     signal.throwIfAborted()
     if (!(error instanceof DeadlineExceeded))
       backend.record({ kind: 'refused', startMs, reason: messageOf(error) })
   } finally {
-    overdue.cancel()
-    late.cancel()
+    for (const timer of [overdue, ...timers]) timer.cancel()
+    observing?.abort(new Error('the health check has ended'))
   }
   if (backend.health.kind !== 'ready') evictIfFailed()
+}
+
+/** Returns when a backend whose health check is late has stopped. @throws the reason of `signal` */
+async function untilStopped(
+  clock: Clock,
+  watch: BackendWatch,
+  onResponse: () => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const client = watch.newClient()
+  try {
+    while (!(await hasStopped(clock, watch, client, signal))) {
+      onResponse()
+      await sleep(clock, silencesMs.requests, signal)
+    }
+  } finally {
+    client.close()
+  }
+}
+
+function recordLatency({ backend, timeout }: BackendWatch, tookMs: number): void {
+  // The latency of a backend that is recovering says nothing about the load of the machine.
+  if (backend.health.kind === 'dead') return
+  // A single slow check that was still in time is ignored too, because any election in the store causes one.
+  timeout.record(tookMs < timeout.ms ? Math.min(tookMs, backend.lastCheckTookMs) : tookMs)
+  backend.lastCheckTookMs = tookMs
+}
+
+function evict(log: WatchPlatform['log'], backend: Backend): void {
+  const { name, health, connections } = backend
+  if (connections.size > 0)
+    log.info(`closing the connections of ${name}`, { state: health.kind, count: connections.size })
+  backend.evict()
 }

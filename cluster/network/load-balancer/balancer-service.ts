@@ -1,6 +1,6 @@
 /**
  * The load balancer of a supervisor, controlled only by messages, so that it can have a thread of its own. It
- * never asks the supervisor for anything, and goes on with its last routing while that is busy.
+ * never asks the supervisor for anything, and keeps its last routing while the supervisor is busy.
  */
 import { type IdentityFiles, liveIdentity } from '../../../lib/component/live-identity.ts'
 import { FaultPort, type FaultPortRequest } from '../../../lib/faults/impairments/fault-port.ts'
@@ -10,11 +10,12 @@ import type { Log } from '../../../lib/platform/log.ts'
 import { type Address, NetworkError } from '../../../lib/platform/network.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { type LoadBalancer, type LoadBalancerConfig, startLoadBalancer } from './load-balancer.ts'
+import type { Activity } from './stopped-backend.ts'
 
 export interface Routing {
   /** An apiserver on this host has a `pid`, which is null while it does not run. */
   readonly backends: readonly (Address & { readonly pid?: number | null })[]
-  /** The injected faults of the links to them. */
+  /** The injected faults of the links from the load balancer to the apiservers. */
   readonly links: FaultPortRequest
 }
 
@@ -29,7 +30,7 @@ export type BalancerRequest =
   | { readonly kind: 'route'; readonly routing: Routing }
   /** Waits for the next warning, or for `close`. */
   | { readonly kind: 'await-warning' }
-  /** It can be opened again afterwards. */
+  /** The load balancer can be opened again afterwards. */
   | { readonly kind: 'close' }
 
 export interface BalancerReply {
@@ -44,7 +45,10 @@ interface BalancerPlatform
   readonly processes: Pick<Platform['processes'], 'find'>
 }
 
-/** A warning is lost if the one before it has not been collected yet. */
+/** By the state that ps(1) prints. A wait for the disk is `D` on Linux and `U` on macOS. */
+const activityByState: Readonly<Record<string, Activity>> = { R: 'busy', D: 'blocked', U: 'blocked' }
+
+/** The service keeps one warning for `await-warning`. Until that is collected, further warnings are lost. */
 export function createBalancerService(host: BalancerPlatform): BalancerService {
   let warned = deferred<BalancerReply>()
   const log: Log = {
@@ -61,16 +65,17 @@ export function createBalancerService(host: BalancerPlatform): BalancerService {
     faultPort.actions.get('impair')?.(routing.links)
     balancer?.setBackends(backends)
   }
-  const isBusy = (address: Address): boolean | undefined => {
+  const activityOf = (address: Address): Activity | undefined => {
     const pid = backends.find((one) => one.host === address.host && one.port === address.port)?.pid
-    return pid === undefined ? undefined : pid !== null && host.processes.find(pid)?.state === 'R'
+    if (pid === undefined) return undefined
+    return activityByState[(pid !== null && host.processes.find(pid)?.state) || ''] ?? 'idle'
   }
   const open = async ({ identity, routing, ...config }: Open): Promise<BalancerReply> => {
     warned = deferred()
     route(routing)
     try {
       const tls = liveIdentity(platform, identity)
-      balancer = await startLoadBalancer(platform, { ...config, backends, tls, isBusy })
+      balancer = await startLoadBalancer(platform, { ...config, backends, tls, activityOf })
       return {}
     } catch (error) {
       if (error instanceof NetworkError && error.code === 'EADDRINUSE') return { isPortInUse: true }

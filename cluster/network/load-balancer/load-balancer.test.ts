@@ -5,6 +5,7 @@ import type { Address, ByteConnection } from '../../../lib/platform/network.ts'
 import { type SimProcess, SimWorld, simIdentity } from '../../../lib/platform/sim/index.ts'
 import { AdaptiveTimeout } from './adaptive-timeout.ts'
 import { type LoadBalancer, startLoadBalancer } from './load-balancer.ts'
+import type { Activity } from './stopped-backend.ts'
 
 const tls = simIdentity('ca', 'kube-apiserver')
 const frontAddress = { host: 'front', port: 6443 }
@@ -38,7 +39,7 @@ async function world({ isLocal = true, openFilesMax = 65_536 } = {}) {
     sim.startProcess({ name: machine.name, machine }),
   )
   if (!a1 || !a2 || !front || !kubectl) throw new Error('no processes')
-  const healthy = { ready: true, silent: false, storeSilent: false, checks: 0, isBusy: false }
+  const healthy = { ready: true, silent: false, storeSilent: false, checks: 0, activity: 'idle' as Activity }
   const states = { a1: { ...healthy }, a2: { ...healthy } }
   const backends: Address[] = [
     { host: 'a1', port: 1 },
@@ -52,7 +53,7 @@ async function world({ isLocal = true, openFilesMax = 65_536 } = {}) {
   void startLoadBalancer(front.platform, {
     listen: frontAddress,
     backends,
-    isBusy: ({ host }) => (isLocal ? host === 'a1' && states.a1.isBusy : undefined),
+    activityOf: ({ host }) => (isLocal ? states[host === 'a1' ? 'a1' : 'a2'].activity : undefined),
     tls: simIdentity('ca', 'skedia-front'),
   }).then((one) => {
     running = one
@@ -94,7 +95,7 @@ void t.test('a slow backend gets no new connections but keeps its existing ones'
   const { sim, states, front, connect, counts } = await world()
   for (let i = 0; i < 4; i += 1) await connect()
   states.a1.silent = true
-  states.a1.isBusy = true
+  states.a1.activity = 'busy'
   await sim.run(6_000)
   t.match(front.describe(), [{ state: 'silent' }, { state: 'ready' }])
   await connect()
@@ -116,17 +117,43 @@ void t.test('a frozen backend loses its connections, so that clients fail over',
   t.match(front.describe(), [{ state: 'ready' }, { state: 'ready' }])
 })
 
-void t.test('a client that waits leaves a frozen backend within 1.5 s, whenever it freezes', async (t) => {
+void t.test('a client that waits leaves a frozen backend within 0.7 s, whenever it freezes', async (t) => {
   for (const frozenAfterMs of [1200, 1500, 1800, 2100]) {
     const { sim, states, connect, counts } = await world()
     const clients = [await connect(), await connect()]
-    for (let elapsedMs = 0; elapsedMs < frozenAfterMs + 1500; elapsedMs += 100) {
+    for (let elapsedMs = 0; elapsedMs < frozenAfterMs + 700; elapsedMs += 100) {
       states.a1.silent = elapsedMs >= frozenAfterMs
       // Nothing reads these bytes, so more frequent writes would fill the window before the freeze.
       if (elapsedMs % 200 === 0) for (const client of clients) client.write(Uint8Array.of(0)).catch(() => {})
       await sim.run(100)
     }
     t.same(counts(), { 'a1:1': 0, 'a2:1': 1 })
+  }
+})
+
+void t.test('a backend that waits for its store keeps its connections, until it freezes', async (t) => {
+  const { sim, states, connect, counts } = await world()
+  for (let i = 0; i < 4; i += 1) await connect()
+  states.a1.storeSilent = true
+  await sim.run(4_000)
+  t.same(counts(), { 'a1:1': 2, 'a2:1': 2 })
+  states.a1.silent = true
+  await sim.run(700)
+  t.same(counts(), { 'a1:1': 0, 'a2:1': 2 })
+})
+
+void t.test('a backend that waits for a disk, or mostly computes, gets the whole timeout', async (t) => {
+  for (const activities of [['blocked'], ['busy', 'idle']] as const) {
+    const { sim, states, connect, counts } = await world()
+    for (let i = 0; i < 4; i += 1) await connect()
+    states.a1.silent = true
+    const checks = states.a1.checks
+    await sim.runUntil(() => states.a1.checks > checks, 2_000)
+    for (let look = 0; look < 18; look += 1) {
+      states.a1.activity = activities[look % activities.length] ?? 'idle'
+      await sim.run(50)
+    }
+    t.same(counts(), { 'a1:1': 2, 'a2:1': 2 }, activities.join())
   }
 })
 

@@ -1,7 +1,7 @@
 /**
  * A TCP load balancer for apiservers. It passes TLS through, so client certificates work. Each connection
- * goes to the ready backend with the fewest; see `backend-health.ts` for what makes one ready. If no backend
- * accepts it within `dialWindowMs`, it is closed.
+ * goes to the ready backend with the fewest connections; see `backend-health.ts` for what makes a backend
+ * ready. If no backend accepts a connection within `dialWindowMs`, the connection is closed.
  */
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { sleep, withLivenessClock } from '../../../lib/platform/clock.ts'
@@ -21,11 +21,12 @@ import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { AdaptiveTimeout } from './adaptive-timeout.ts'
 import { Backend, BackendPool } from './backend-pool.ts'
 import { watchBackend } from './backend-watch.ts'
+import type { Activity } from './stopped-backend.ts'
 
 export interface LoadBalancerConfig {
   readonly listen: Address
   readonly alsoListen?: readonly Address[]
-  /** Ready backends on this host get all connections, so that the loss of another machine affects none. */
+  /** Ready backends on this host get all connections, so that the loss of another machine closes none. */
   readonly preferredHost?: string
   /** An inherited socket that already listens at `listen`. */
   readonly descriptor?: number | undefined
@@ -33,10 +34,8 @@ export interface LoadBalancerConfig {
   readonly backends: readonly Address[]
   /** Used only for health checks. */
   readonly tls: TlsIdentity
-  /**
-   * Whether the process of a backend is computing or waiting for a CPU. Undefined if it cannot be observed.
-   */
-  readonly isBusy?: (backend: Address) => boolean | undefined
+  /** Returns undefined for a backend whose process is on another host. */
+  readonly activityOf?: (backend: Address) => Activity | undefined
 }
 
 export interface LoadBalancer extends Component {
@@ -54,7 +53,8 @@ type LoadBalancerPlatform = Pick<Platform, 'clock' | 'files' | 'network' | 'log'
 export const dialWindowMs = 5_000
 const retryMs = 25
 /**
- * Health checks go on for this long after the last connection, so that the next one need not wait for them.
+ * Health checks go on for this long after the last connection, so that the next connection need not wait for
+ * a check.
  */
 const lingerMs = 5_000
 const refusalWarningEveryMs = 60_000
@@ -94,7 +94,7 @@ export async function startLoadBalancer(
       newClient,
       timeout,
       hasClients: () => clients.isRecent,
-      isBusy: () => config.isBusy?.(address),
+      activity: () => config.activityOf?.(address),
     }
     tasks.run(`watch of ${backend.name}`, (signal) => watchBackend(platform, watch, signal))
     return backend
@@ -149,7 +149,7 @@ class Clients {
     return this.#count > 0 || this.#platform.clock.monotonicMs() - this.#leftMs < lingerMs
   }
 
-  /** Returns false if there are too many. */
+  /** Counts a new client. Returns false if too many are connected already. */
   admit(): boolean {
     const { clock, log } = this.#platform
     if (this.#count < this.#countMax) {
@@ -243,7 +243,7 @@ async function dial(
   return undefined
 }
 
-/** Copies one direction until it ends. An error closes both. */
+/** Copies one direction until it ends. After an error, `onError` must close both connections. */
 export async function copy(
   from: ByteConnection,
   to: ByteConnection,
