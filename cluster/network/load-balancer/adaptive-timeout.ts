@@ -6,7 +6,7 @@ import { deadlinesMs } from '../../../lib/platform/timeouts/liveness.ts'
 
 /** The timeout as a multiple of the latency estimate. */
 const latencyFactor = 4
-/** The weight of a faster sample. A slower sample replaces the estimate. */
+/** The weight of a sample that is faster than the estimate. A slower sample replaces the estimate. */
 const decay = 0.25
 
 export class AdaptiveTimeout {

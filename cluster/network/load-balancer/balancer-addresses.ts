@@ -17,7 +17,7 @@ import { probePeriodMs, type SilentNodes } from './silent-nodes.ts'
 export type BalancerPlatform = Pick<Platform, 'clock' | 'crypto' | 'log' | 'processes'>
 
 const minSyncMs = 50
-/** As for the cluster's other rules on the host, which a firewall's reload deletes too. */
+/** How often the rules are read back, because a reload of the host's firewall deletes them. */
 const verifyMs = 10_000
 
 export class BalancerAddresses {
@@ -26,9 +26,9 @@ export class BalancerAddresses {
   readonly #cidr: string
   readonly #nodes: SilentNodes
   readonly #rules: BalancerRules
-  /** Until they are known, the kernel keeps those of an earlier process. */
+  /** Undefined until `set` is called. Meanwhile the kernel keeps the rules that an earlier process wrote. */
   #balancers: readonly Balancer[] | undefined
-  /** By port, the addresses that get its new flows. */
+  /** By the id of a port, the addresses of the endpoints that get new flows. */
   #offered: ReadonlyMap<string, ReadonlySet<string>> = new Map()
   #probes: Timer | undefined
   #hasOldRoutes = true
@@ -59,12 +59,15 @@ export class BalancerAddresses {
     this.#probe()
   }
 
-  /** The rules stay. */
+  /** Stops the probes of nodes. The rules stay in the kernel, so traffic goes on. */
   close(): void {
     this.#probes?.cancel()
   }
 
-  /** This traffic does not pass through the process, so it causes no probe by itself. */
+  /**
+   * Keeps the nodes of the endpoints probed. `SilentNodes` probes only when it is asked, and the kernel
+   * forwards a load balancer's traffic without asking.
+   */
   #probe(): void {
     this.#probes?.cancel()
     if (!this.#balancers?.some(({ serving }) => serving.length > 1)) return
@@ -72,7 +75,10 @@ export class BalancerAddresses {
     this.#probes = livenessClock(this.#platform.clock).setTimer(probePeriodMs, () => this.#probe())
   }
 
-  /** An endpoint that clients may be bound to stays while it responds, even if others become preferable. */
+  /**
+   * The endpoints for new flows. With session affinity, an endpoint that already has clients stays in the
+   * list while its node responds, even if other endpoints are preferred.
+   */
   #targetsOf({ id, targets, affinitySeconds }: Balancer): Balancer['targets'] {
     const preferred = new Set(this.#nodes.preferred(targets))
     const bound = affinitySeconds === undefined ? undefined : this.#offered.get(id)
@@ -87,7 +93,8 @@ export class BalancerAddresses {
     this.#offered = new Map(ports.map(({ id, targets }) => [id, new Set(targets.map(({ ip }) => ip))]))
     await this.#rules(ports, isPeriodic)
     if (ports.length === 0 || !this.#hasOldRoutes) return
-    // Up to release 0.6.0, a load balancer without endpoints had such a route, which comes before any rule.
+    // Releases up to 0.6.0 gave a load balancer without endpoints an `unreachable` route, which would
+    // take precedence over the rules.
     const args = ['-4', 'route', 'flush', 'root', this.#cidr, 'type', 'unreachable']
     await this.#platform.processes.run({ command: 'ip', args, timeoutMs: verifyMs })
     this.#hasOldRoutes = false

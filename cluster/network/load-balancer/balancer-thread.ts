@@ -15,8 +15,8 @@ import {
 
 /**
  * The thread loads its code at once, while the caller prepares the cluster. A watchdog may find that the
- * installed files have been replaced or removed. Its cluster still needs an endpoint, which then shares the
- * caller's thread.
+ * installed files have been replaced or removed, so that the thread cannot start. The cluster still needs its
+ * API endpoint, so the load balancer then runs on the caller's thread.
  */
 export function startBalancerThread(
   platform: Platform,

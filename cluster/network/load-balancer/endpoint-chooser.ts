@@ -3,10 +3,10 @@ import type { Clock } from '../../../lib/platform/clock.ts'
 import type { Endpoint, PublishedPort } from './published-ports.ts'
 import type { SilentNodes } from './silent-nodes.ts'
 
-/** The endpoint of each `<destination> <client address>`. */
+/** The endpoint to which each client is bound. A key is `<id of the port> <client address>`. */
 export type Affinities = readonly (readonly [string, Endpoint])[]
 
-/** Beyond this, the client that was seen least recently loses its affinity. */
+/** With more clients than this, the client that was seen least recently loses its affinity. */
 const clientsMax = 4_096
 
 export class EndpointChooser {
@@ -14,7 +14,7 @@ export class EndpointChooser {
   readonly #nodes: SilentNodes
   readonly #onChange: () => void
   readonly #turns = new WeakMap<PublishedPort, number>()
-  /** In the order of their last use. */
+  /** The clients that have session affinity, with the least recently seen one first. */
   readonly #clients = new Map<string, { readonly endpoint: Endpoint; readonly usedMs: number }>()
   #choices = 0
 
@@ -29,7 +29,7 @@ export class EndpointChooser {
     return Array.from(this.#clients, ([key, { endpoint }]) => [key, endpoint])
   }
 
-  /** Their timeouts begin again. */
+  /** Takes over the affinities that an earlier process saved. Each gets its whole timeout again. */
   adopt(affinities: Affinities): void {
     for (const [key, endpoint] of affinities)
       this.#clients.set(key, { endpoint, usedMs: this.#clock.monotonicMs() })
@@ -52,8 +52,8 @@ export class EndpointChooser {
   }
 
   /**
-   * Moves a client away from an endpoint that did not accept it, and returns the next one to try. Another of
-   * its connections may have moved it already.
+   * Moves a client away from an endpoint that did not accept it, and returns the next endpoint to try. If
+   * another connection of the same client has moved the client already, the result is that endpoint.
    */
   leave(port: PublishedPort, client: string, { from, to }: Record<'from' | 'to', Endpoint>): Endpoint {
     const bound = port.affinitySeconds && this.#clients.get(`${port.id} ${client}`)?.endpoint

@@ -2,7 +2,7 @@
  * Finds the Services whose traffic from the host must enter through a node. Pure.
  *
  * With `externalTrafficPolicy: Cluster`, a node masquerades what it forwards to another node. So users write
- * ingress policies that admit the nodes' addresses, which refuse a direct connection from the host.
+ * ingress policies that admit the nodes' addresses. Such a policy refuses a direct connection from the host.
  */
 import type { NetworkPolicy, Pod } from '../../../lib/api/types.ts'
 import { admitsHost, policyPodOf, type Target } from '../../../addons/proxy/index.ts'
@@ -11,7 +11,7 @@ export interface IngressView {
   /** The source address of the host's connections to pods. */
   readonly bridgeAddress: string
   readonly policies: readonly NetworkPolicy[]
-  /** Those of all nodes. */
+  /** The pods of all nodes. */
   readonly pods: readonly Pod[]
 }
 
@@ -19,16 +19,19 @@ interface Route {
   readonly protocol: string
   /** `node` is the address of the target's node. */
   readonly targets: readonly (Target & { readonly node?: string | undefined })[]
-  /** The addresses of the nodes that may be used. */
+  /** The addresses of the nodes through which traffic may enter. */
   readonly gateways: readonly string[]
 }
 
-/** Only such a policy can tell the host from a node. */
+/** Only a policy with an `ipBlock` for ingress can treat the host and a node differently. */
 export function hasIngressBlock({ spec }: NetworkPolicy): boolean {
   return spec?.ingress?.some(({ from }) => from?.some(({ ipBlock }) => ipBlock)) ?? false
 }
 
-/** Chooses the gateways through which the most targets admit the host, or none if that gains nothing. */
+/**
+ * Returns a function that chooses the gateways through which the most targets admit the host. It chooses none
+ * if a direct connection reaches as many targets.
+ */
 export function entryChooserOf({
   bridgeAddress,
   policies,

@@ -40,16 +40,16 @@ import {
 import { SilentNodes } from './silent-nodes.ts'
 
 export interface PublisherConfig {
-  /** Started by the caller. */
+  /** The caller starts the informers. */
   readonly informers: Informers
   readonly events: EventRecorder
   /** The address to listen on. */
   readonly host: string
-  /** This machine's node, if the others are on other machines. */
+  /** This machine's node, if the other nodes are on other machines. */
   readonly nodeName?: string | undefined
-  /** The addresses of load balancers, if the host can route to pods. */
+  /** The range of the load balancers' addresses, if the host can route to pods. */
   readonly balancerCidr?: string | undefined
-  /** See `IngressView`. Without it, NetworkPolicies are not watched. */
+  /** See `IngressView`. Without this address, NetworkPolicies are not watched. */
   readonly bridgeAddress?: string | undefined
   readonly stateFile?: string | undefined
 }
@@ -71,7 +71,7 @@ interface Served {
 
 const minSyncMs = 100
 const retryMs = 10_000
-/** Events expire after an hour. */
+/** The Event of a lasting problem is repeated this often, because Events expire after an hour. */
 const repeatEventMs = 1_800_000
 
 export function startPortPublisher(platform: PublisherPlatform, config: PublisherConfig): Publisher {
@@ -90,12 +90,15 @@ class PortPublisher implements Publisher {
   readonly #addresses: BalancerAddresses | undefined
   readonly #services: Informer<Service>
   readonly #nodes: Informer<Node>
-  /** Watched once a Service is published. */
+  /** EndpointSlices are watched only after the first Service has been published. */
   #slices: Informer<EndpointSlice> | undefined
   #policies: Informer<NetworkPolicy> | undefined
-  /** If so, the pods of all real nodes matter, and not only the local ones with hostPorts. */
+  /**
+   * Whether a NetworkPolicy has an `ipBlock` for ingress. Then the pods of all real nodes matter, and not
+   * only this machine's pods with hostPorts.
+   */
   #hasIngressBlocks = false
-  /** By node, so that the pods of simulated nodes cost nothing. */
+  /** One informer for each real node, so that the pods of simulated nodes cost nothing. */
   readonly #pods = new Map<string, Informer<Pod>>()
   readonly #open = new Map<string, { port: PublishedPort; relay?: Component }>()
   /** When each current event was last reported, by owner and message. */
@@ -149,7 +152,9 @@ class PortPublisher implements Publisher {
     for (const { relay } of this.#open.values()) await relay?.close()
   }
 
-  /** `factsOf` returns what matters about an object, or a falsy value if nothing does. */
+  /**
+   * Syncs whenever `factsOf` an object changes. It returns a falsy value for an object that is irrelevant.
+   */
   #follow<T>(informer: Informer<T>, factsOf: (object: T) => unknown): Informer<T> {
     const touchIf = (isRelevant: unknown): void => void (isRelevant && this.#queue.add('all'))
     informer.onChange({
@@ -160,7 +165,7 @@ class PortPublisher implements Publisher {
     return informer
   }
 
-  /** Returns whether it has added any. */
+  /** Creates the informers that the current nodes and Services need. Returns whether any informer is new. */
   #addWatches(): boolean {
     const { informers, nodeName, bridgeAddress } = this.#config
     this.#hasIngressBlocks = this.#policies?.list().some(hasIngressBlock) ?? false
@@ -191,7 +196,7 @@ class PortPublisher implements Publisher {
     return service !== undefined && isPublished(service)
   }
 
-  /** A port that cannot be opened here is reported by the first sync. */
+  /** Serves what the previous process saved. If a port cannot be opened, the first sync reports that. */
   async #resume(): Promise<void> {
     const saved = this.#lastKnown.read()
     if (saved?.host !== this.#config.host) return
@@ -234,7 +239,7 @@ class PortPublisher implements Publisher {
     this.#reported = reported
   }
 
-  /** Returns the reason for a failure. */
+  /** Opens a port, or updates the definition of an open one. If that fails, returns the reason. */
   async #listen(port: PublishedPort): Promise<string | undefined> {
     const entry = this.#open.get(nameOf(port)) ?? { port }
     entry.port = port
@@ -285,7 +290,7 @@ function reasonOf(error: unknown, { listen }: PublishedPort): string {
   const code = error instanceof NetworkError ? error.code : undefined
   if (code === 'EADDRINUSE') return 'another program uses the port. Stop it, or choose another port'
   if (code !== 'EACCES') return messageOf(error)
-  // The advice for port 443 must not undo that for port 80.
+  // The advice names at most port 80, so that following it for port 443 does not lock port 80 again.
   const command = `sudo sysctl net.ipv4.ip_unprivileged_port_start=${Math.min(listen.port, 80)}`
   return `the port is privileged. Choose one above 1023, or run "${command}"`
 }

@@ -20,15 +20,15 @@ interface Route {
   readonly chooser: EndpointChooser
 }
 
-/** The timeouts of further attempts to connect, after each endpoint has had a short one. */
+/** The timeouts of further attempts to connect, after each endpoint has had one short attempt. */
 const dialTimeoutsMs = [250, 250, 250, 250, 500, 500, 500, 500, 1_000, 1_000, 2_000, 4_000]
 /** A client with session affinity waits longer for its own endpoint. */
 const affinityTimeoutMs = 2_000
 const udpIdleMs = 30_000
-/** The limit of UDP flows per port. A further one replaces the flow that has been idle longest. */
+/** The limit of UDP flows per port. A further flow replaces the flow that has been idle longest. */
 const udpFlowsMax = 256
 
-/** TCP connections run in `connections`. @throws NetworkError if the port cannot be opened */
+/** Each TCP connection is a task of `connections`. @throws NetworkError if the port cannot be opened */
 export function openRelay(platform: RelayPlatform, route: Route, connections: TaskGroup): Promise<Component> {
   const { protocol, listen } = route.current()
   if (protocol === 'UDP') return relayDatagrams(platform, route)

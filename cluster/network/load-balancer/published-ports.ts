@@ -22,16 +22,16 @@ import {
 import { entryChooserOf, type IngressView } from './entry-nodes.ts'
 
 export interface Endpoint extends Target {
-  /** The address of its node, if it has one. */
+  /** The address of the endpoint's node. Undefined if the endpoint is not on a real node. */
   readonly node?: string | undefined
 }
 
 export interface Destination {
-  /** Ports with the same id share their clients' session affinity. That of a hostPort names its workload. */
+  /** Ports with the same id share their clients' session affinity. A hostPort's id names its workload. */
   readonly id: string
-  /** For new flows. */
+  /** The endpoints that get new flows. */
   readonly targets: readonly Endpoint[]
-  /** Open UDP flows stay with these. */
+  /** The endpoints that keep their open UDP flows. */
   readonly serving: readonly Endpoint[]
   readonly affinitySeconds: number | undefined
   /** The CIDRs of permitted clients. Empty permits all. */
@@ -46,11 +46,11 @@ export interface PublishedPort extends Destination {
 
 export interface PortClaim {
   readonly port: PublishedPort
-  /** Gets the events. */
+  /** The object that wants the port. Events about the port are reported on it. */
   readonly owner: Service | Pod
-  /** How to reach it if its port cannot be opened. */
+  /** Advice on how to reach the owner if the port cannot be opened. */
   readonly alternative: string
-  /** Its pod is terminating, or on a node that is not Ready. */
+  /** The owner is a pod that is terminating, or on a node that is not Ready. */
   readonly isLeaving?: boolean
 }
 
@@ -62,15 +62,16 @@ export interface ClusterView {
   readonly services: readonly Service[]
   readonly slices: readonly EndpointSlice[]
   readonly nodes: readonly Node[]
-  /** Those of this machine's nodes. */
+  /** The pods of this machine's nodes. */
   readonly pods: readonly Pod[]
   /** Undefined while no policy has an `ipBlock` for ingress. */
   readonly ingress?: IngressView | undefined
 }
 
 /**
- * Where several want one port, the first in this list gets it: a NodePort, the workload that has it among the
- * `published` hostPorts, and then the oldest. Pods that are leaving come last.
+ * Returns the claims in order of precedence: if several claim one port, the first gets it. NodePorts come
+ * first, then the workload whose hostPort is already `published`, and then the oldest owner. Pods that are
+ * leaving come last.
  */
 export function portClaims(
   view: ClusterView,
@@ -114,12 +115,12 @@ export function isPublished(service: Service): boolean {
   return isBalanced(service) || (service.spec?.ports ?? []).some(({ nodePort }) => nodePort)
 }
 
-/** Such as `127.0.0.1:80/TCP`. */
+/** The name of a port, such as `127.0.0.1:80/TCP`. */
 export function nameOf({ listen, protocol }: PublishedPort): string {
   return `${formatAddress(listen)}/${protocol}`
 }
 
-/** This machine's own programs are always permitted. */
+/** Whether the port's source ranges admit a client. This machine's own programs are always admitted. */
 export function permits({ sourceRanges }: PublishedPort, client: string): boolean {
   return (
     sourceRanges.length === 0 || isLoopback(client) || sourceRanges.some((range) => contains(range, client))
@@ -136,12 +137,15 @@ export function isReady({ status }: Node): boolean {
   return status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false
 }
 
-/** Whether both are the same hostPort of one workload, so that either pod will do. */
+/** Whether two ports are the same hostPort of one workload, so that either pod will do. */
 export function areReplicas(one: PublishedPort, other: PublishedPort): boolean {
   return one.kind === 'HostPort' && one.id === other.id && nameOf(one) === nameOf(other)
 }
 
-/** `isEntry` says at which nodes traffic may enter. With the `Cluster` policy, it goes on to all pods. */
+/**
+ * `isEntry` says at which nodes traffic may enter. With `externalTrafficPolicy: Cluster`, the traffic goes on
+ * from those nodes to the pods of all nodes.
+ */
 function destinationsIn(
   { services, slices, nodes, ingress }: ClusterView,
   isEntry: (node: Node) => boolean = () => true,
@@ -239,8 +243,8 @@ function ofPod({ host, nodes }: ClusterView, owner: Pod): readonly PortClaim[] {
 }
 
 /**
- * The same for a pod and its successors. A Deployment names each ReplicaSet after itself and the template's
- * hash.
+ * Returns a name that a pod shares with its successors. A Deployment names each ReplicaSet after itself and
+ * the template's hash.
  */
 function workloadOf({ metadata: { namespace, name, labels, ownerReferences } }: Pod): string {
   const owner = ownerReferences?.[0] ?? { kind: 'Pod', name }
@@ -248,7 +252,10 @@ function workloadOf({ metadata: { namespace, name, labels, ownerReferences } }: 
   return `${owner.kind} ${namespace}/${owner.name.endsWith(suffix) ? owner.name.slice(0, -suffix.length) : owner.name}`
 }
 
-/** New flows go to the ready replicas that stay, or else to the ready ones that leave, or else to any. */
+/**
+ * Lets a hostPort use all replicas of its workload. New flows go to the ready replicas that are not leaving,
+ * or else to those that are ready, or else to any replica.
+ */
 function withReplicas(claim: PortClaim, _index: number, all: readonly PortClaim[]): PortClaim {
   if (claim.port.kind !== 'HostPort') return claim
   const replicas = all.filter(({ port }) => areReplicas(claim.port, port))

@@ -8,9 +8,12 @@ import type { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import type { Endpoint } from './published-ports.ts'
 
 export const probePeriodMs = 1_000
-/** The first timeout may be this process's own fault, if it had no CPU. */
+/** A probe has two attempts, because the first may time out merely because this process had no CPU. */
 const timeoutsMs = [500, 1_000]
-/** Nothing listens there. The queue of a frozen process's port would fill up, and look like silence. */
+/**
+ * Nothing listens on this port, so the node's kernel refuses the probe at once. On the port of a frozen
+ * process, the queue of connections would fill up, and the node would seem silent.
+ */
 const discardPort = 9
 /**
  * A node that answers again may have rebooted. Its kubelet needs this long to report which pods it has lost.
@@ -31,12 +34,15 @@ export class SilentNodes {
     this.#onChange = onChange
   }
 
-  /** Leaves out the endpoints on silent nodes. If that is all of them, the fault is more likely here. */
+  /**
+   * Leaves out the endpoints on silent nodes. If all nodes are silent, the fault is more likely on this host,
+   * and all endpoints are returned.
+   */
   reachable(endpoints: readonly Endpoint[]): readonly Endpoint[] {
     return this.#without('silent', endpoints)
   }
 
-  /** For new flows, it also leaves out the nodes that were silent recently. */
+  /** Like `reachable`, but also leaves out the nodes that were silent recently. Use it for new flows. */
   preferred(endpoints: readonly Endpoint[]): readonly Endpoint[] {
     return this.#without('recovering', this.reachable(endpoints))
   }

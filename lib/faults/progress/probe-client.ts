@@ -5,7 +5,7 @@ import type { Network, TlsIdentity } from '../../platform/network.ts'
 import { writeTimeoutMs } from './write-probe.ts'
 
 export interface ProbeClient {
-  /** An HTTP error is a response. @throws if there is no response */
+  /** Resolves also with a response that has an error status. @throws if there is no response */
   send(request: {
     readonly method: string
     readonly path: string
@@ -20,7 +20,7 @@ export interface ProbeClient {
 
 /**
  * Like client-go, this client keeps its HTTP/2 connection until the other side closes it. Skedia's own client
- * would leave a failed apiserver sooner, and so hide what other clients suffer.
+ * would leave a failed apiserver sooner, and would hide the interruption that other clients see.
  */
 export function httpProbeClient(network: Network, url: string, tls: Partial<TlsIdentity>): ProbeClient {
   const http = network.httpClient({ tls, connectTimeoutMs: writeTimeoutMs, prefersHttp2: true })

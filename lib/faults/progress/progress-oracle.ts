@@ -1,6 +1,6 @@
 /**
- * Two oracles for a real cluster during a fault that leaves a quorum and one replica of each component: its
- * work goes on, and `skedia status` does not print ✓ while it does not.
+ * Two oracles for a real cluster during a fault that leaves a quorum and one replica of each component. The
+ * cluster's work must go on, and `skedia status` must not print ✓ while that work is stalled.
  */
 import type { ProgressProbe } from './progress-probe.ts'
 import { describeGap, type WorkGap } from './progress-record.ts'
@@ -19,7 +19,7 @@ export interface ProgressWatch {
   readonly sinceMs: number
   /** The minimum time for which the work is watched. */
   readonly holdMs: number
-  /** A longer gap is a violation. It is stretched on a slow machine. */
+  /** A longer gap is a violation. The bound is stretched on a slow machine. */
   readonly boundMs: number
   readonly signal?: AbortSignal
 }

@@ -1,6 +1,6 @@
 /**
  * Measures whether a cluster does its work: a write, its watch event, the scaling of a Deployment, and the
- * binding of a pod. It works in a namespace of its own, and starts no container.
+ * binding of a pod. The probe works in a namespace of its own, and starts no container.
  */
 import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -28,8 +28,8 @@ export interface ProgressOptions {
   readonly connections: number
   readonly kinds?: readonly ProgressKind[]
   /**
-   * The probe works only while `awaitProgress` waits for it, which saves CPU time in a long simulation. The
-   * idle time in between then counts as a gap.
+   * The probe works only while `awaitProgress` is waiting, which saves CPU time in a long simulation. The
+   * time between two such calls then counts as a gap.
    */
   readonly isOnDemand?: boolean
 }
@@ -48,7 +48,7 @@ export class ProgressProbe {
   readonly #tasks = new TaskGroup(() => {})
   readonly #clients = new Map<number, ProbeClient>()
   readonly #core: string
-  /** The `sinceMs` of the latest `awaitProgress`, and a promise that the next call resolves. */
+  /** The `sinceMs` of the latest `awaitProgress`, and a promise that the next call of it resolves. */
   #demand = { sinceMs: 0, next: deferred() }
   #hasBound = false
   #lostWrites = 0
@@ -61,12 +61,12 @@ export class ProgressProbe {
     this.#core = `/api/v1/namespaces/${this.namespace}`
   }
 
-  /** Acknowledged writes that a later response did not contain. */
+  /** The number of acknowledged writes that a later response did not contain. */
   get lostWrites(): number {
     return this.#lostWrites
   }
 
-  /** Creates the namespace and starts all loops. Call `close` even if this fails. @throws Error */
+  /** Creates the namespace and starts all loops. Call `close` even if the start fails. @throws Error */
   async start(): Promise<void> {
     const { kinds = progressKinds, connections } = this.#options
     await this.#call(0, 'POST /api/v1/namespaces', { metadata: { name: this.namespace } })
@@ -82,7 +82,10 @@ export class ProgressProbe {
     return worstGaps(this.#tracks, sinceMs, this.#clock.monotonicMs())
   }
 
-  /** Waits until each kind has finished work that began after `sinceMs`. Returns those that have not. */
+  /**
+   * Waits until each kind of work has had a success that began after `sinceMs`. After `timeoutMs`, returns
+   * the gaps of the kinds that have had none.
+   */
   async awaitProgress(sinceMs: number, timeoutMs: number, parent?: AbortSignal): Promise<readonly WorkGap[]> {
     this.#demand.next.resolve()
     this.#demand = { sinceMs, next: deferred() }
@@ -96,7 +99,7 @@ export class ProgressProbe {
     return stalled()
   }
 
-  /** For a cluster that has no fault. @throws Error if some work does not go on */
+  /** Checks a cluster that has no fault. @throws Error if a kind of work does not succeed in time */
   async requireProgress(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     const stalled = await this.awaitProgress(this.#clock.monotonicMs(), timeoutMs, signal)
     signal?.throwIfAborted()
@@ -104,7 +107,10 @@ export class ProgressProbe {
       throw new Error(`without a fault, there was ${stalled.map(describeGap).join(', ')}`)
   }
 
-  /** After a failover, all clients are connected to the surviving apiservers. This spreads them again. */
+  /**
+   * Closes all connections, so that the load balancer spreads the clients again. After a failover they are
+   * all connected to the surviving apiservers.
+   */
   reconnect(): void {
     for (const client of this.#clients.values()) client.close()
     this.#clients.clear()
@@ -118,7 +124,7 @@ export class ProgressProbe {
     this.reconnect()
   }
 
-  /** Returns when the namespace is gone, which needs a controller-manager. @throws Error if it remains */
+  /** Returns when the namespace is gone, which needs a controller-manager. @throws Error on a timeout */
   async close(): Promise<void> {
     await this.stop()
     const attempted = `delete the namespace ${this.namespace}`
@@ -174,7 +180,7 @@ export class ProgressProbe {
     })
     this.#repeat('watch', async (done) => {
       const from = { namespace: this.namespace, name, resourceVersion }
-      // If this watch ends without an event, its version may have expired. The next starts from the present.
+      // If this watch ends without an event, its version may have expired, so the next watch has none.
       resourceVersion = undefined
       const onObject = ({ metadata, data }: ConfigMap): void => {
         resourceVersion = metadata?.resourceVersion
@@ -214,7 +220,7 @@ export class ProgressProbe {
     await this.#poll<Pod>(client, `${pods}/${metadata?.name}`, ({ spec, status }) => {
       this.#hasBound ||= Boolean(spec?.nodeName)
       // If no node has room for the pod, the scheduler shows that it works by marking the pod unschedulable.
-      // That counts only until the first pod has been bound.
+      // The mark counts as progress only until the first pod has been bound.
       return this.#hasBound ? Boolean(spec?.nodeName) : status?.conditions?.[0]?.reason === 'Unschedulable'
     })
   }
@@ -230,7 +236,7 @@ export class ProgressProbe {
     return JSON.parse(text)
   }
 
-  /** `request` is a method and a path. */
+  /** `request` is a method and a path, such as `GET /api/v1/pods`. */
   #send(client: number, request: string, body: object | undefined, signal: AbortSignal) {
     const [method = '', path = ''] = request.split(' ')
     const contentType = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json'
@@ -253,7 +259,10 @@ export class ProgressProbe {
   }
 }
 
-/** It meets the restricted Pod Security Standard. Its volume does not exist, so no kubelet starts it. */
+/**
+ * A pod that can be scheduled but never runs, because its volume does not exist. It meets the restricted Pod
+ * Security Standard.
+ */
 export const inertPodSpec = {
   serviceAccountName: 'probe',
   automountServiceAccountToken: false,

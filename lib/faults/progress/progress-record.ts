@@ -24,9 +24,9 @@ export interface Success {
 }
 
 export interface Gap {
-  /** The longest time without a success. It may still be open. */
+  /** The longest time without a success. That gap may not have ended yet. */
   readonly gapMs: number
-  /** When that gap began. */
+  /** When the longest gap began. */
   readonly fromMs: number
   /**
    * When the work resumed after a fault at the start of the period. It is undefined until work that began
@@ -67,7 +67,7 @@ export interface Track {
   lastError?: string | undefined
 }
 
-/** One gap for each kind of work. If several loops do that work, the worst one counts. */
+/** One gap for each kind of work. If several loops do one kind, the longest of their gaps counts. */
 export function worstGaps(tracks: readonly Track[], sinceMs: number, nowMs: number): readonly WorkGap[] {
   const all = tracks
     .map(({ kind, successes, lastError }) => ({ kind, ...gapOf(successes, sinceMs, nowMs), lastError }))
@@ -79,7 +79,7 @@ export function worstGaps(tracks: readonly Track[], sinceMs: number, nowMs: numb
   })
 }
 
-/** `no pod scheduling for 12.3 s` */
+/** Returns a phrase such as `no pod scheduling for 12.3 s`. */
 export function describeGap({ kind, gapMs, lastError }: WorkGap): string {
   return `no ${progressNames[kind]} for ${(gapMs / 1000).toFixed(1)} s${lastError ? ` (${lastError})` : ''}`
 }

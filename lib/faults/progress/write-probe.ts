@@ -14,13 +14,13 @@ const requiredWrites = 15
 /** If only some writes are acknowledged, the wait for steady writes ends after this many timeouts. */
 const timeoutsMax = 5
 const pollMs = 10
-/** Older records are discarded. */
+/** The probe keeps the records of this many writes, and discards older ones. */
 const recordsMax = 10_000
 
 /** Keeps the probe from overloading the server whose recovery it measures. */
 export interface ProbeLimits {
   readonly inFlightMax: number
-  /** After this many writes without any acknowledgement, the interval doubles with each further one. */
+  /** After this many writes without any acknowledgement, the interval doubles with each further write. */
   readonly backoffAfter: number
 }
 
@@ -28,7 +28,7 @@ export class WriteProbe {
   readonly #clock: Clock
   readonly #write: (sequence: number, signal: AbortSignal) => Promise<unknown>
   readonly #tasks = new TaskGroup(() => {})
-  /** By sequence, oldest first. */
+  /** The records by their sequence number, oldest first. */
   readonly #records = new Map<number, WriteRecord>()
   readonly #limits: ProbeLimits
   #last = { sequence: 0, sentMs: 0 }
@@ -78,7 +78,7 @@ export class WriteProbe {
     return excess <= 0 || sinceLastMs >= Math.min(backoffMsMax, writeEveryMs * 2 ** excess)
   }
 
-  /** Makes one write, unless the limits forbid it. */
+  /** Makes one write, unless `ProbeLimits` forbid it. */
   async writeOnce(signal: AbortSignal): Promise<WriteRecord | undefined> {
     if (!this.#mayWrite()) return undefined
     this.#last = { sequence: this.#last.sequence + 1, sentMs: this.#clock.monotonicMs() }

@@ -6,14 +6,14 @@ export interface WriteRecord {
   readonly sequence: number
   readonly sentMs: number
   readonly ackedMs: number | undefined
-  /** Why it was not acknowledged, once that is known. */
+  /** Why the write failed. Undefined while it is in flight, and after a success. */
   readonly error: string | undefined
 }
 
 /** What is stored under a probe's key. */
 export interface StoredWrite {
   readonly sequence: number
-  /** How often it was applied. */
+  /** How often the write was applied. More than once is a duplicate. */
   readonly version: number
 }
 
@@ -38,7 +38,7 @@ export function failoverStatsOf(records: readonly WriteRecord[], faultMs: number
   }
 }
 
-/** The gap in the acknowledgements between `sinceMs` and the last one. */
+/** The gap in the acknowledgements between `sinceMs` and the last acknowledgement. */
 export function gapInWrites(records: readonly WriteRecord[], sinceMs: number): Gap {
   const successes = records
     .flatMap(({ sentMs, ackedMs }) => (ackedMs === undefined ? [] : { startMs: sentMs, endMs: ackedMs }))
