@@ -40,12 +40,16 @@ const limits = { holdMs: 2000, boundMs: 2 * progressBoundMs }
 const outageMs = 20_000
 const deployTimeoutMs = 3_600_000
 const machineTitle = 'joined machine: lost'
-/** Each hits the machine with all three leaders. */
-const localMachineRows = [
-  { title: 'local machine: power-off', action: 'power-off', undo: 'start' },
-  { title: 'local machine: pause', action: 'pause', undo: 'resume' },
-  { title: 'local machine: cut', action: 'cut', undo: 'heal' },
+const machineFaults = [
+  { action: 'power-off', undo: 'start' },
+  { action: 'pause', undo: 'resume' },
+  { action: 'cut', undo: 'heal' },
 ] as const
+/** Each hits the machine with both Leases. Its store member has this role. */
+const localMachineRows = machineFaults.flatMap((fault) => [
+  { ...fault, title: `local machine: ${fault.action}`, role: 'leader' } as const,
+  { ...fault, title: `local machine, follower: ${fault.action}`, role: 'follower' } as const,
+])
 
 const effects: readonly FaultEffect[] = [
   { kind: 'kill' },
@@ -85,13 +89,13 @@ async function benchLocalMachines(cluster: E2eCluster, options: FailureBenchOpti
   const { control, probe } = trials
   try {
     await probe.start()
-    for (const { title, action, undo } of localMachineRows)
+    for (const { title, action, undo, role } of localMachineRows)
       await measure(title, options, async () => {
         await trials.untilWhole()
-        const number = await gatherLeaders(cluster, (command, name) => control.act(command, name))
+        const number = await gatherLeaders(cluster, role, (command, name) => control.act(command, name))
         await untilWarm(cluster, trials)
         await settle()
-        await requireLeaders(cluster, number)
+        await requireLeaders(cluster, number, role)
         const sinceMs = cluster.platform.clock.monotonicMs()
         await control.act(action, `n${number}`)
         const verdict = await observe(cluster, probe, sinceMs)
@@ -106,31 +110,39 @@ async function benchLocalMachines(cluster: E2eCluster, options: FailureBenchOpti
   }
 }
 
-/** Moves the other two leaders to the machine of the store's, and returns its number. */
+/** Moves both Leases to the machine of a store member with this role, and returns its number. */
 async function gatherLeaders(
   cluster: E2eCluster,
+  role: 'leader' | 'follower',
   act: (command: 'kill' | 'start', process: string) => Promise<unknown>,
 ): Promise<number> {
   const { leader, processes } = await cluster.status()
-  const number = numberOf(defined(leader ?? undefined, "the store's leader"))
+  const leaderNumber = numberOf(defined(leader ?? undefined, "the store's leader"))
+  const number = role === 'leader' ? leaderNumber : 1 + (leaderNumber % 3)
   const misplaced = processes.filter(({ name, leading }) => leading && numberOf(name) !== number)
   const rivals = processes.filter(
     ({ name }) => numberOf(name) !== number && misplaced.some((one) => one.name[0] === name[0]),
   )
   for (const { name } of rivals) await act('kill', name)
   await cluster.waitFor('its replicas to lead', limits.boundMs, () =>
-    requireLeaders(cluster, number).then(() => true),
+    requireLeaders(cluster, number, role).then(() => true),
   )
   for (const { name } of rivals) await act('start', name)
   return number
 }
 
-/** @throws Error unless this machine has all three leaders */
-async function requireLeaders(cluster: E2eCluster, number: number): Promise<void> {
+/** @throws Error unless this machine has both Leases, and its store member has this role */
+async function requireLeaders(
+  cluster: E2eCluster,
+  number: number,
+  role: 'leader' | 'follower',
+): Promise<void> {
   const { leader, processes } = await cluster.status()
-  const found = [leader, ...processes.flatMap(({ name, leading }) => (leading ? name : []))].join(' ')
-  if (found !== `m${number} c${number} s${number}`)
-    throw new Error(`the leaders are ${found}, and not all on n${number}`)
+  const holders = processes.flatMap(({ name, leading }) => (leading ? name : [])).join(' ')
+  if (holders !== `c${number} s${number}` || (leader === `m${number}`) !== (role === 'leader'))
+    throw new Error(
+      `the leaders are ${leader} ${holders}, but n${number} should have both Leases and a ${role}`,
+    )
 }
 
 async function benchMachines(lan: Lan, options: FailureBenchOptions): Promise<void> {
@@ -264,7 +276,7 @@ async function loseMachine(machines: readonly [Machine, ...Machine[]]): Promise<
       return toleratesLosing === 1 && processes.every(({ ready }) => ready)
     })
   await untilWhole()
-  const number = await gatherLeaders(first, (command, name) =>
+  const number = await gatherLeaders(first, 'leader', (command, name) =>
     first.mustSkedia(command, name, ...(command === 'kill' ? ['--no-measure'] : [])),
   )
   const lost = defined(machines[number - 1], "the leader's machine")
@@ -283,7 +295,7 @@ async function loseMachine(machines: readonly [Machine, ...Machine[]]): Promise<
     await probe.start()
     await probe.requireProgress(limits.boundMs)
     await settle()
-    await requireLeaders(lost, number)
+    await requireLeaders(lost, number, 'leader')
     lost.setConnected(false)
     return await observe(survivor, probe)
   } finally {

@@ -19,6 +19,8 @@ export interface Placement {
   readonly platform: Platform
   readonly name: string
   readonly apiservers: readonly string[]
+  /** The one on its own machine, which it prefers. */
+  readonly localApiserver?: string | undefined
   readonly features?: Features
   /** See `ApiClientConfig`. Default: only for components. */
   readonly isEager?: boolean
@@ -55,11 +57,15 @@ export function simApiClient(
 }
 
 function connect(
-  { platform, apiservers, isEager }: Omit<Placement, 'name'>,
+  { platform, apiservers, localApiserver, isEager }: Omit<Placement, 'name'>,
   tls: TlsIdentity,
   userAgent: string,
 ): PooledApiClient {
-  return createApiClient(platform, { servers: apiservers.map(apiserverUrl), tls, userAgent, isEager })
+  const [servers, localServer] = [
+    apiservers.map(apiserverUrl),
+    localApiserver && apiserverUrl(localApiserver),
+  ]
+  return createApiClient(platform, { servers, localServer, tls, userAgent, isEager })
 }
 
 /** `keyName` is the secret that signs ServiceAccount tokens. */

@@ -1,7 +1,8 @@
 /**
  * The control plane with its default timing, during one row of `matrix.ts`. Each kind of work of the progress
  * probe must succeed within a bound: before, during and after the failures. Work that meets the beginning or
- * the end of a failure gets the whole bound from then on.
+ * the end of a failure gets the whole bound from then on. A row with `Traffic` has a tighter bound of its
+ * own.
  */
 import { isGone } from '../../../../lib/api/meta/status.ts'
 import { defaultRingLimits } from '../../../../apiserver/cacher/event-ring.ts'
@@ -21,30 +22,34 @@ import type { Schedule } from '../../../../lib/faults/fault.ts'
 import { addApiservers } from '../api/apiservers.ts'
 import { createNemesis } from '../../faults/sim-target.ts'
 import type { BaseScenario, Layer, LayerRunOptions, SimResult } from '../layer.ts'
-import { planeNames } from '../../scenarios/scenario.ts'
-import { checkScenario, oneOf, optional } from '../../../workloads/scenario-rules.ts'
+import { memberNames, planeNames } from '../../scenarios/scenario.ts'
+import { checkScenario, oneOf, optional, record, time } from '../../../workloads/scenario-rules.ts'
 import { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
 import { StoreCluster } from '../store/cluster.ts'
-import { firstLeaders, rowOf } from './matrix.ts'
+import { startSimBalancer } from './balanced-client.ts'
+import { firstLeaders, rowOf, type Traffic } from './matrix.ts'
 import { simProbeClient } from './probe-client.ts'
 
 interface ProgressScenario extends BaseScenario {
   /** No work is expected until the faults have ended. */
   readonly isOutage?: true
+  readonly traffic?: Traffic
 }
 
-/** A process that is killed or returns is noticed at once. Any other failure needs a timeout. */
+/** A kill and the end of an outage are noticed at once. Any other failure is noticed only by a timeout. */
 const boundsMs = { prompt: 2000, silent: 5000 }
 const standbysStartMs = 3000
 const probesStartMs = 5000
 const idleProbeMs = 10_000
+/** Traffic begins this long before the failure, so that the failure detectors have left their idle pace. */
+const leadInMs = 1500
 /**
- * The probe works about once a second for this long after the failure begins or ends. At other times it works
- * every ten seconds, which saves CPU time.
+ * For this long after a failure begins or ends, a probe does its work about once a second. At other times it
+ * does so every `idleProbeMs`, which saves CPU time.
  */
 const transitionMs = 3000
-/** Each list has its own probe, so that the others keep causing traffic while one is stalled. */
+/** Each of these lists has its own probe, so that the other probes keep working while one is stalled. */
 const probed: readonly (readonly ProgressKind[])[] = [['write'], ['write', 'watch'], ['scale'], ['bind']]
 const controllers = [
   'deployment-controller',
@@ -56,13 +61,17 @@ const controllers = [
 
 export const progressLayer: Layer<ProgressScenario> = {
   scenarioOf: (seed) => {
-    const { family, scheduleOf } = rowOf(seed)
+    const { family, traffic, scheduleOf } = rowOf(seed)
     const random = seededRandom(seed)
     const schedule = scheduleOf(probesStartMs + 1000 + random.int(2000), random)
-    return { scope: 'progress', seed: String(seed), schedule, ...(family === 'outage' && { isOutage: true }) }
+    const expected = { ...(family === 'outage' && { isOutage: true as const }), ...(traffic && { traffic }) }
+    return { scope: 'progress', seed: String(seed), schedule, ...expected }
   },
   parse: (value) => {
-    checkScenario(value, ['progress'], { isOutage: optional(oneOf([true])) })
+    checkScenario(value, ['progress'], {
+      isOutage: optional(oneOf([true])),
+      traffic: optional(record({ storeLeader: oneOf(memberNames(3)), gapMsMax: time })),
+    })
     return value as ProgressScenario // unsafe: every field was checked above
   },
   run,
@@ -75,17 +84,15 @@ async function run(
   scenario: ProgressScenario,
   options: LayerRunOptions,
 ): Promise<SimResult<ProgressScenario>> {
-  const { schedule } = scenario
+  const { schedule, traffic } = scenario
   const endMs = Math.max(probesStartMs, ...transitionsOf(schedule))
   const simulation = new Simulation(BigInt(scenario.seed), endMs)
-  const nemesis = createNemesis({ simulation, store: startCluster(simulation, schedule) })
-  await simulation.run(
-    Promise.all([
-      nemesis.run(schedule, { endMs }),
-      ...probed.map((kinds) => requireProgress(simulation, scenario, kinds)),
-    ]),
-    options,
-  )
+  const store = startCluster(simulation, scenario)
+  const nemesis = createNemesis({ simulation, store })
+  const probes = traffic
+    ? [requireShortGaps(simulation, store, schedule, traffic)]
+    : probed.map((kinds) => requireProgress(simulation, scenario, kinds))
+  await simulation.run(Promise.all([nemesis.run(schedule, { endMs }), ...probes]), options)
   return simulation.resultOf(scenario, {
     subject: 'the simulated control plane',
     strikes: nemesis.injections,
@@ -135,7 +142,36 @@ async function requireProgress(
   world.log('outside', 'info', `${kinds} took at most ${Math.round(longestMs)} ms`)
 }
 
-function startCluster(simulation: Simulation, schedule: Schedule): StoreCluster {
+/**
+ * Measures what `npm run bench -- failures` does: the longest gap in each kind of work during the failure.
+ */
+async function requireShortGaps(
+  simulation: Simulation,
+  store: StoreCluster,
+  schedule: Schedule,
+  { storeLeader, gapMsMax }: Traffic,
+): Promise<void> {
+  const { world, outside } = simulation
+  const transitionsMs = transitionsOf(schedule)
+  const [startMs, endMs] = [Math.min(...transitionsMs), Math.max(...transitionsMs)]
+  await simulation.sleep(standbysStartMs)
+  if (store.leader?.slot.name !== storeLeader)
+    await store.leader?.running?.transferLeadership(store.idOf(storeLeader))
+  await simulation.sleep(startMs - leadInMs - world.nowMs)
+  const connections = planeNames.apiservers.length
+  const probe = new ProgressProbe(outside, { connect: startSimBalancer(simulation), connections })
+  await probe.start()
+  await simulation.sleep(endMs - world.nowMs)
+  const gaps = probe.gaps(startMs)
+  const long = gaps.filter(({ gapMs }) => gapMs > gapMsMax)
+  for (const { kind, gapMs } of gaps)
+    world.log('outside', 'info', `${kind} took at most ${Math.round(gapMs)} ms`)
+  const stalled = long.length > 0 ? long : await probe.awaitProgress(endMs, boundsMs.silent)
+  if (stalled.length > 0) simulation.violate('progress', stalled.map(describeGap).join(', '))
+  if (probe.lostWrites > 0) simulation.violate('progress', 'an acknowledged write was lost')
+}
+
+function startCluster(simulation: Simulation, { schedule, traffic }: ProgressScenario): StoreCluster {
   const { world, slots, outside } = simulation
   const { apiservers, controllerManagers, schedulers } = planeNames
   const store = new StoreCluster(simulation, {
@@ -151,7 +187,10 @@ function startCluster(simulation: Simulation, schedule: Schedule): StoreCluster 
     isUnprobed: true,
   })
   addApiservers(simulation, ({ name, platform }) => ({
-    store: name === apiservers[0] ? store.nativeClient(platform) : store.etcdClient(platform, store.names),
+    store:
+      traffic || name === apiservers[0]
+        ? store.nativeClient(platform)
+        : store.etcdClient(platform, store.names),
   }))
   store.start()
   for (const name of apiservers) slots.get(name)?.start()
@@ -161,8 +200,9 @@ function startCluster(simulation: Simulation, schedule: Schedule): StoreCluster 
       mayRelist
         ? client
         : onExpiredWatch(client, (what) => simulation.violate('progress', `${name} must list ${what} again`))
+    const localApiserver = traffic && `a${name.slice(1)}`
     const start = ({ platform }: Pick<Placement, 'platform'>) =>
-      begin({ platform, name, apiservers, leaderElection: {}, wrap })
+      begin({ platform, name, apiservers, localApiserver, leaderElection: {}, wrap })
     const slot = new Slot(world, { name, start, isExpected: () => false })
     slots.set(name, slot)
     outside.clock.setTimer(firstLeaders.includes(name) ? 0 : standbysStartMs, () => slot.start())

@@ -6,12 +6,15 @@ import { rowOf, rows } from './matrix.ts'
 
 t.setTimeout(3_600_000)
 
-/** The timing of the short rows matters, so each runs with several seeds. */
+/**
+ * Each family with its number of seeds per row. A short failure needs several, because its timing matters.
+ */
 const claims = [
   ['single', 1, 'work goes on during every single failure'],
   ['overlapping', 3, 'work goes on when a second component fails during a failover'],
   ['rolling', 3, 'work goes on when a replica fails soon after the other has returned'],
   ['outage', 3, 'work resumes promptly after an outage'],
+  ['traffic', 10, 'under traffic, a lost machine costs at most 1 s, and a silent apiserver 1.5 s'],
 ] as const
 
 for (const [family, rounds, claim] of claims)

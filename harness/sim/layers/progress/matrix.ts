@@ -1,17 +1,32 @@
-/** What the `progress` layer does to the control plane: one failure, two in a row, or an outage. */
+/**
+ * What the `progress` layer does to the control plane: one failure, two in a row, an outage, or a failure
+ * under traffic.
+ */
 import { isOfKind } from '../../../../lib/faults/active/fault-target.ts'
-import type { ProcessOrRole, Schedule, UntimedFault } from '../../../../lib/faults/fault.ts'
+import type { FaultEffect, ProcessOrRole, Schedule, UntimedFault } from '../../../../lib/faults/fault.ts'
 import { singleFailures } from '../../../../lib/faults/matrix.ts'
 import { defined } from '../../../../lib/platform/assert.ts'
 import { pick, type Random } from '../../../../lib/platform/random.ts'
 import { isSimulated } from '../../faults/sim-target.ts'
 
 export interface Row {
-  readonly family: 'single' | 'overlapping' | 'rolling' | 'outage'
+  readonly family: 'single' | 'overlapping' | 'rolling' | 'outage' | 'traffic'
+  readonly traffic?: Traffic
   readonly scheduleOf: (atMs: number, random: Random) => Schedule
 }
 
-/** These start first, so they hold the Leases. */
+/**
+ * The probe never pauses, and its clients use a load balancer. Processes with the same number share a
+ * machine, as in `skedia up --machines`.
+ */
+export interface Traffic {
+  /** The member that leads when the failure begins. */
+  readonly storeLeader: string
+  /** The longest permitted gap in any kind of work. */
+  readonly gapMsMax: number
+}
+
+/** These replicas start first, so they hold the Leases. */
 export const firstLeaders = ['c1', 's1']
 
 const replicas: Readonly<Record<ProcessOrRole, string>> = {
@@ -22,7 +37,7 @@ const replicas: Readonly<Record<ProcessOrRole, string>> = {
 }
 
 const singleMs = 120_000
-/** Longer than the renew deadline of a Lease. */
+/** The duration of each of two failures in a row. It is longer than the renew deadline of a Lease. */
 const briefMs = 11_000
 const stops = ['kill', 'pause'] as const
 
@@ -36,12 +51,12 @@ const single = singleFailures
     }),
   )
 
-/** Another component fails while the first is being replaced. */
+/** A second component fails while the first one is being replaced. */
 const overlapping = ['leader', 'a1', ...firstLeaders].flatMap((first, _, all) =>
   all.flatMap((second) => (second === first ? [] : inARow('overlapping', first, second))),
 )
 
-/** The first process has only just returned when the one that took over fails. */
+/** A replica has only just returned when the replica that took over from it fails. */
 const rolling = [
   ...inARow('rolling', 'leader', 'leader'),
   ...inARow('rolling', 'follower', 'leader'),
@@ -51,7 +66,7 @@ const rolling = [
   ...inARow('rolling', 's1', 's2'),
 ]
 
-/** An attempt to acquire a Lease takes up to 15 s, and an outage can end at any point of one. */
+/** An attempt to acquire a Lease takes up to 15 s, and an outage can end at any point of that attempt. */
 const outages = [['m1', 'm2'], ['members'], ['a1', 'a2'], ['c1', 'c2', 's1', 's2']].flatMap((targets) =>
   stops.map(
     (kind): Row => ({
@@ -64,7 +79,33 @@ const outages = [['m1', 'm2'], ['members'], ['a1', 'a2'], ['c1', 'c2', 's1', 's2
   ),
 )
 
-export const rows: readonly Row[] = [...single, ...overlapping, ...rolling, ...outages]
+const silences: readonly FaultEffect[] = [
+  { kind: 'power-cut' },
+  { kind: 'pause' },
+  { kind: 'isolate', direction: 'both' },
+]
+/** The standbys have filled their caches by then. */
+const warmUpMs = 3000
+
+/**
+ * The machine with both Leases falls silent, with or without the store's leader, or only its apiserver does.
+ */
+const underTraffic = [
+  { targets: ['m1', 'a1', ...firstLeaders], storeLeader: 'm1', gapMsMax: 1000 },
+  { targets: ['m1', 'a1', ...firstLeaders], storeLeader: 'm2', gapMsMax: 1000 },
+  { targets: ['a1'], storeLeader: 'm1', gapMsMax: 1500 },
+].flatMap(({ targets, ...traffic }) =>
+  silences.map(
+    (effect): Row => ({
+      family: 'traffic',
+      traffic,
+      scheduleOf: (atMs) =>
+        targets.map((target) => ({ ...effect, target, atMs: atMs + warmUpMs, durationMs: 2000 })),
+    }),
+  ),
+)
+
+export const rows: readonly Row[] = [...single, ...overlapping, ...rolling, ...outages, ...underTraffic]
 
 /**
  * Multiplying by a prime makes consecutive seeds choose unrelated rows. Any `rows.length` consecutive seeds
@@ -94,7 +135,7 @@ function withReplicas(fault: UntimedFault): UntimedFault {
   return 'to' in fault ? { ...fault, target, to: replicas[fault.to] ?? fault.to } : { ...fault, target }
 }
 
-/** The layer has no supervisor, proxy or front, and only its members write to their disks. */
+/** The layer runs no supervisor, proxy or port publisher, and only store members write to their disks. */
 function canSuffer(fault: UntimedFault): boolean {
   const isPresent = (name: string) =>
     ['leader', 'follower'].includes(name) ||

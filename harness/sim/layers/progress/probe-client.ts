@@ -1,6 +1,6 @@
 /**
- * The progress probe's client in the simulation, which has no load balancer. An eager client stands in for
- * client-go behind one: both leave a failed apiserver within about two seconds.
+ * A client of the progress probe that needs no load balancer. Like Skedia's components, it notices by itself
+ * that an apiserver has failed, and moves to another.
  */
 import { configMaps } from '../../../../lib/api/core/config-map.ts'
 import { adminIdentity, simApiClient } from '../../../../cluster/library/simulated/components.ts'
