@@ -289,7 +289,11 @@ export class ServerPool {
   }
 }
 
-function failAll(waiting: Set<Fail> | undefined, error: NetworkError, isChosen = (_: Fail) => true): void {
+function failAll(
+  waiting: Set<Fail> | undefined,
+  error: NetworkError,
+  isChosen: (fail: Fail) => boolean = () => true,
+): void {
   for (const fail of [...(waiting ?? [])].filter(isChosen)) if (waiting?.delete(fail)) fail(error)
 }
 

@@ -6,7 +6,7 @@ import { type CandidateEvent, canRelease, newCandidate, step } from './candidate
 import { leaderElectionTimings } from './lease-timing.ts'
 import { leasesFor } from './lease-writes.ts'
 
-const timing = { configured: leaderElectionTimings, renewsWithinMs: () => 2000 }
+const timing = { configured: leaderElectionTimings, renewsWithinMs: () => 2000, isPrompt: () => true }
 const config = { ...leaderElectionTimings, identity: 'c1', processId: 'p', takesOverEarly: true, timing }
 const free: Lease = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name: 'test' } }
 const heldBy = (holderIdentity: string, renewsWithinMs?: number): Lease =>
