@@ -66,12 +66,12 @@ function isFailing(health: Health): health is Failing {
 export interface Circumstances {
   readonly nowMs: number
   readonly slowdown: number
-  /** The timeout of a health check. */
+  /** How long a backend must have failed before it can be evicted. */
   readonly timeoutMs: number
   readonly backends: readonly Health[]
   /** When the backend last sent anything to a client. */
   readonly lastDataMs: number
-  /** Whether the backend's process may be computing, or waiting for a CPU or for the store. */
+  /** Whether the backend's process may be computing, or waiting for a CPU. */
   readonly mayBeBusy: boolean
 }
 

@@ -13,7 +13,6 @@ import type { Backend } from './backend-pool.ts'
 import { hasStopped, type ObservedBackend } from './stopped-backend.ts'
 
 export interface BackendWatch extends ObservedBackend {
-  readonly newClient: () => HttpClient
   readonly timeout: AdaptiveTimeout
   readonly hasClients: () => boolean
 }
@@ -24,6 +23,10 @@ type WatchPlatform = Pick<Platform, 'clock' | 'log' | 'network'>
 const suspiciousSilenceMs = 20
 /** If a health check takes longer than this, the load balancer looks at the backend's process. */
 const lateCheckMs = 50
+/**
+ * TCP doubles its timeout with each loss, so three losses in a row stall a connection for about this long.
+ */
+const roundTripsPerStall = 16
 
 /** Runs until `signal` aborts. */
 export async function watchBackend(
@@ -85,13 +88,12 @@ async function checkOnce(
 ): Promise<void> {
   const { backend, timeout, pool } = watch
   const startMs = clock.monotonicMs()
-  /** The backend's machine or process has responded to something else during this check. */
   let isReachable = false
   const evictIfFailed = (): void => {
     const circumstances = {
       nowMs: clock.monotonicMs(),
       slowdown: clock.slowdown(),
-      timeoutMs: timeout.ms,
+      timeoutMs: patienceMs(watch),
       backends: pool.backends.map(({ health }) => health),
       lastDataMs: backend.lastDataMs,
       mayBeBusy: isReachable || watch.activity() === 'busy',
@@ -120,8 +122,9 @@ async function checkOnce(
   const observeProcess = (): void => {
     if (backend.health.kind === 'dead' || watch.activity() === undefined) return
     observing = new AbortController()
-    untilStopped(clock, watch, () => (isReachable = true), observing.signal).then(
-      () => {
+    hasStopped(clock, watch, observing.signal).then(
+      (isStopped) => {
+        if (!isStopped) return
         backend.record({ kind: 'overdue', startMs })
         evict(log, backend)
       },
@@ -151,22 +154,14 @@ async function checkOnce(
   if (backend.health.kind !== 'ready') evictIfFailed()
 }
 
-/** Returns when a backend whose health check is late has stopped. @throws the reason of `signal` */
-async function untilStopped(
-  clock: Clock,
-  watch: BackendWatch,
-  onResponse: () => void,
-  signal: AbortSignal,
-): Promise<void> {
-  const client = watch.newClient()
-  try {
-    while (!(await hasStopped(clock, watch, client, signal))) {
-      onResponse()
-      await sleep(clock, silencesMs.requests, signal)
-    }
-  } finally {
-    client.close()
-  }
+/**
+ * How long a backend must fail before it is evicted. If even the nearest other apiserver is far away, the
+ * store's members are too, and a few lost packets can keep a healthy apiserver from its store for seconds.
+ */
+function patienceMs({ backend, pool, timeout }: BackendWatch): number {
+  const others = pool.backends.filter((other) => other !== backend && other.health.kind === 'ready')
+  const roundTripMs = Math.min(...others.map(({ lastCheckTookMs }) => lastCheckTookMs))
+  return Math.max(timeout.ms, Math.min(deadlinesMs.request, roundTripsPerStall * roundTripMs))
 }
 
 function recordLatency({ backend, timeout }: BackendWatch, tookMs: number): void {

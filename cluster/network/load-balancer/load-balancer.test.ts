@@ -131,16 +131,27 @@ void t.test('a client that waits leaves a frozen backend within 0.7 s, whenever 
   }
 })
 
-void t.test('a backend that waits for its store keeps its connections, until it freezes', async (t) => {
-  const { sim, states, connect, counts } = await world()
-  for (let i = 0; i < 4; i += 1) await connect()
-  states.a1.storeSilent = true
-  await sim.run(4_000)
-  t.same(counts(), { 'a1:1': 2, 'a2:1': 2 })
-  states.a1.silent = true
-  await sim.run(700)
-  t.same(counts(), { 'a1:1': 0, 'a2:1': 2 })
-})
+for (const [others, delayUs, stallMs] of [
+  ['near', 100, 800],
+  ['100 ms away', 100_000, 2_800],
+] as const)
+  void t.test(
+    `a backend keeps its connections for ${stallMs} ms without its store, if the others are ${others}`,
+    async (t) => {
+      const { sim, states, connect, counts } = await world()
+      for (let i = 0; i < 4; i += 1) await connect()
+      sim.network.links.faults('front', 'a2').delayUs = [delayUs, delayUs + 1]
+      sim.network.links.faults('a2', 'front').delayUs = [delayUs, delayUs + 1]
+      await sim.run(10_000)
+      const checks = states.a1.checks
+      states.a1.storeSilent = true
+      await sim.runUntil(() => states.a1.checks > checks, 2_000)
+      await sim.run(stallMs)
+      t.same(counts(), { 'a1:1': 2, 'a2:1': 2 })
+      await sim.run(1_500)
+      t.same(counts(), { 'a1:1': 0, 'a2:1': 2 }, 'but not much longer')
+    },
+  )
 
 void t.test('a backend that waits for a disk, or mostly computes, gets the whole timeout', async (t) => {
   for (const activities of [['blocked'], ['busy', 'idle']] as const) {

@@ -20,6 +20,7 @@ export type Activity = 'busy' | 'blocked' | 'idle'
 export interface ObservedBackend {
   readonly backend: Backend
   readonly pool: BackendPool
+  readonly newClient: () => HttpClient
   /** Undefined if the process is on another host. */
   readonly activity: () => Activity | undefined
 }
@@ -30,18 +31,19 @@ const idleLooks = 5
 
 /**
  * Resolves with true if the backend has stopped while another backend responds, and with false as soon as it
- * answers `/livez`. @throws the reason of `signal`
+ * answers `/livez`. Abort `signal` when the health check ends. @throws the reason of `signal`
  */
 export async function hasStopped(
   clock: Clock,
-  { backend, pool, activity }: ObservedBackend,
-  client: HttpClient,
+  { backend, pool, newClient, activity }: ObservedBackend,
   signal: AbortSignal,
 ): Promise<boolean> {
   const isIdle = (): boolean =>
     clock.monotonicMs() - backend.lastDataMs >= lookEveryMs && activity() === 'idle'
   // A busy apiserver is spared the handshake of a new connection.
   while (!isIdle()) await sleep(clock, lookEveryMs, signal)
+  const client = newClient()
+  signal.addEventListener('abort', () => client.close(), { once: true })
   const responding = new Set<Backend>()
   for (const each of pool.backends.filter((one) => one === backend || one.health.kind === 'ready')) {
     const request = { url: `https://${each.name}/livez`, timeoutMs: deadlinesMs.request, signal }
