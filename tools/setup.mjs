@@ -44,6 +44,7 @@ const testPackages = [
   { program: 'wirefilter', package: 'vde-wirefilter', why: 'for the test of a slow network' },
   { program: 'mkfs.ext4', package: 'e2fsprogs', why: 'for the power cut tests' },
   { program: 'nats-server', package: 'nats-server', why: 'for the power cut tests' },
+  { program: 'sqlite3', package: 'sqlite3', why: 'for the power cut tests' },
   { program: 'pg_ctlcluster', package: 'postgresql', why: 'for the power cut tests' },
   { program: 'redis-check-rdb', package: 'redis-tools', why: 'for the workload tests' },
 ]

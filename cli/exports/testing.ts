@@ -18,7 +18,7 @@ import { readHistoryFile } from '../../harness/history/history-file.ts'
 import type { ModelOperation } from '../../harness/history/model-operation.ts'
 import type { ReadMode } from '../../harness/history/history.ts'
 import type { RegisterHistory } from '../../harness/history/register-history.ts'
-import { recorders } from '../../harness/real/application/application-run.ts'
+import { recorderOf } from '../../harness/real/application/application-run.ts'
 import { type Run, withinRun } from '../../harness/checkers/run.ts'
 import { type TaskStore, taskStore } from '../../harness/history/task-store.ts'
 import { runOfHistory } from '../../harness/checkers/user-run.ts'
@@ -27,25 +27,27 @@ import { readRun, writeRun } from '../../harness/report/run-directory.ts'
 import { limitNames } from '../../harness/real/application/assertions.ts'
 import { countingSimulation, withTerminalProgress } from '../../harness/report/terminal-progress.ts'
 import { schedules, shrinkable, targetedSchedules } from '../../lib/faults/arbitraries.ts'
-import type { Fault, FaultKind, Schedule } from '../../lib/faults/fault.ts'
+import {
+  completed,
+  type Fault,
+  type FaultKind,
+  type Schedule,
+  type WrittenSchedule,
+} from '../../lib/faults/fault.ts'
 import { parseScenario, runScenario, scenarioOf } from '../../harness/sim/index.ts'
 import { storeKinds, storeTriggers } from '../../harness/sim/scenarios/profiles.ts'
 import { memberNames } from '../../harness/sim/scenarios/scenario.ts'
 import { isSimulated } from '../../harness/sim/faults/sim-target.ts'
 
 export { type StoreClient, StoreError } from '../../store/client/store-client.ts'
-export {
-  type Recorder,
-  recorder,
-  type RecorderOptions,
-} from '../../harness/real/application/application-run.ts'
+export { recorder } from '../../harness/real/application/application-run.ts'
+export type { Recorder, RecorderOptions } from '../../harness/real/application/recorder.ts'
 export {
   type Application,
   type ApplicationClient,
   deploy,
-  type DeployOptions,
-  type Replica,
 } from '../../harness/real/application/application.ts'
+export type { DeployOptions, Replica } from '../../harness/real/application/replicas.ts'
 export { verdictText as describeRun } from '../../harness/report/run-text.ts'
 export {
   type AssertionOptions,
@@ -96,7 +98,9 @@ export function faults(options: FaultsOptions = {}): fc.Arbitrary<Schedule> {
   return (from ? shrinkable(fc.constant(from)) : storeSchedules(options)).map(remember, trusted<Schedule>)
 }
 
-/** Some generated faults miss by chance, for example when there is no leader. That deserves no warning. */
+/**
+ * Some generated faults miss by chance, for example when there is no leader. Such a miss gives no warning.
+ */
 const generated = new WeakSet<Fault>()
 
 function storeSchedules({
@@ -153,9 +157,11 @@ const staleReadLoad = {
  * Runs the store under a schedule with clients, oracles and checkers. Equal arguments give equal runs.
  * @throws RangeError
  */
-export async function simulate(schedule: Schedule, options: SimulateOptions = {}): Promise<Run> {
+export async function simulate(written: WrittenSchedule, options: SimulateOptions = {}): Promise<Run> {
   warnOfUnknownOptions('simulate', options, ['scope', 'members', 'seed', 'reads', 'task'])
   const { scope = 'store', members = 3, seed = 1, reads, task } = options
+  // `parseScenario` refuses anything but a list, and says why.
+  const schedule = Array.isArray(written) ? completed(written) : trusted<Schedule>(written)
   const blank = scenarioOf(scope, BigInt(seed), { members, reads, schedule: [] })
   const scenario = scenarioOf(scope, BigInt(seed), {
     members,
@@ -221,7 +227,7 @@ export function keep<State, Input, Output>(
   const given = typeof options === 'string' ? { runsDir: options } : options
   warnOfUnknownOptions('keep', given, ['model', 'run', 'runsDir', ...limitNames])
   const { runsDir = 'runs', run: around, ...checking } = given
-  const recorded = checking.model && recorders.get(subject)?.result(checking.model, checking)
+  const recorded = checking.model && recorderOf(subject)?.result(checking.model, checking)
   const run =
     'verdict' in Object(subject)
       ? trusted<Run>(subject)
@@ -232,7 +238,7 @@ export function keep<State, Input, Output>(
   return writeRun(createNodeFiles(), runsDir, name, around ? withinRun(run, around) : run)
 }
 
-/** The simulated control plane needs this long to start. */
+/** When the first fault of a loaded check begins. The simulated control plane needs this long to start. */
 const firstFaultMs = 1500
 
 /**

@@ -1,18 +1,9 @@
 /** What a run of an application has tested: who succeeded when, and what its faults could not reveal. */
-import { hasHarm, type Injection } from '../../lib/faults/fault.ts'
-import type { TraceEvent } from '../../lib/trace/events.ts'
+import { hasHarm } from '../../lib/faults/fault.ts'
 import type { Span } from '../../lib/trace/trace.ts'
-import { byName, duration, patternOf } from '../../lib/trace/wording.ts'
-
-/** A write, or an operation of the user's model. While it is pending, it is `unknown` and has no error. */
-export interface Attempt {
-  readonly client: string
-  readonly isWrite: boolean
-  readonly callMs: number
-  readonly returnMs: number
-  readonly outcome: 'acknowledged' | 'failed' | 'unknown'
-  readonly error?: string | undefined
-}
+import { byName, duration, listed, patternOf } from '../../lib/trace/wording.ts'
+import type { ApplicationRecord, Attempt, InjectedFault } from './application-record.ts'
+import type { Verdict } from './verdict.ts'
 
 export const periods = ['before', 'during', 'after'] as const
 type Period = (typeof periods)[number]
@@ -30,16 +21,12 @@ export interface Coverage {
   readonly longestOutage: Span
   /** What the faults of this run cannot reveal. */
   readonly limits: readonly string[]
-  /** Signs that the test is weaker than it looks. */
+  /** Signs that the test is weaker than it looks. Each asks for a change by the user. */
   readonly warnings: readonly string[]
 }
 
-/** `events` are those of the pods. */
-export function coverageOf(
-  attempts: readonly Attempt[],
-  faults: readonly Injection[],
-  events: readonly TraceEvent[],
-): Coverage {
+export function coverageOf(record: ApplicationRecord, result: Verdict['result']): Coverage {
+  const { attempts, faults } = record
   const span = spanOf(faults)
   const clients = [...new Set(attempts.map(({ client }) => client))].sort(byName).map((client) => {
     const own = attempts.filter((attempt) => attempt.client === client)
@@ -49,34 +36,55 @@ export function coverageOf(
     const commonestError = commonestErrorOf(own)
     return { client, ...counts, ...(commonestError && { commonestError }) }
   })
-  const warnings = clients
-    .filter((client) => periods.every((period) => client[period].acknowledged === 0))
-    .map(
-      ({ client, commonestError }) =>
-        `the client ${client} never succeeded: ${commonestError?.message ?? 'no response'}`,
-    )
-  for (const { client, before, during, after } of faults.length > 0 ? clients : [])
-    if (before.acknowledged > 0 && during.acknowledged + after.acknowledged === 0)
-      warnings.push(`the client ${client} succeeded only before the faults`)
   const late = attempts.filter((attempt) => attempt.isWrite && periodOf(attempt, span) === 'after')
-  if (late.length > 0 && !late.some(isAcknowledged))
-    warnings.push('no write succeeded after the faults; the clients may not have reconnected')
-  const unsynced = whySyncingIsUntested(faults)
-  if (unsynced) warnings.push(unsynced)
-  return { clients, longestOutage: longestOutageOf(attempts), limits: limitsOf(faults, events), warnings }
+  const warnings = [
+    ...clients.map((client) => clientWarning(client, record)),
+    late.length > 0 &&
+      !late.some(isAcknowledged) &&
+      !record.failure &&
+      'no write succeeded after the faults; the clients may not have reconnected',
+    result === 'held' && syncWarning(record),
+  ].filter((warning) => typeof warning === 'string')
+  return { clients, longestOutage: longestOutageOf(attempts), limits: limitsOf(record), warnings }
+}
+
+/** A secondary refuses writes. That is normal as long as it responds, and another client succeeds. */
+function clientWarning(
+  { client, commonestError }: ClientCoverage,
+  { attempts, faults }: ApplicationRecord,
+): string | undefined {
+  const own = attempts.filter((attempt) => attempt.client === client)
+  const successes = own.filter(isAcknowledged)
+  const isRefused = own.some(({ hasResponse }) => hasResponse)
+  const hasPeer = attempts.some((one) => isAcknowledged(one) && one.isWrite === own[0]?.isWrite)
+  if (successes.length === 0 && !(isRefused && hasPeer))
+    return `the client ${client} never succeeded: ${commonestError?.message ?? 'no response'}`
+  // A client that only fails after the faults may have a replica that has become a secondary, or is starting.
+  const hasStopped = faults.length > 0 && own.every(({ returnMs }) => returnMs < spanOf(faults).startMs)
+  return hasStopped && successes.length > 0
+    ? `the client ${client} succeeded only before the faults`
+    : undefined
+}
+
+function syncWarning({ faults, volumes }: ApplicationRecord): string | undefined {
+  if (faults.length > 0 && faults.every(({ kind }) => kind === 'power-off'))
+    return 'syncing was not tested: power-off keeps data that was not synced, and power-cut drops it'
+  const cuts = faults.filter(({ kind }) => kind === 'power-cut')
+  if (cuts.length === 0) return undefined
+  const hit = volumes.filter(({ replica }) => cuts.some(({ touched }) => touched.includes(replica)))
+  if (!hit.some(({ isDisk }) => isDisk)) return 'syncing was not tested: no power cut hit the disk of a claim'
+  const spared = new Set(hit.filter(({ isDisk, isWritten }) => isWritten && !isDisk).map(({ name }) => name))
+  return spared.size === 0
+    ? undefined
+    : `syncing was not tested on the volume ${listed([...spared])}: a directory keeps data that was not synced`
 }
 
 /**
  * Says why the faults met no writes, if that is so. A fault may rightly stop all writes, so the question is
- * whether they still succeeded just before it.
- * @param dueMs when the injection of the first fault began, which can be well before it was seen to work
- * @param silenceMsMax the longest time that a working client needs between two acknowledgements
+ * whether writes still succeeded just before the first fault.
  */
-export function stoppedWrites(
-  attempts: readonly Attempt[],
-  faults: readonly Injection[],
-  { dueMs, silenceMsMax }: { readonly dueMs: number; readonly silenceMsMax: number },
-): string | undefined {
+export function stoppedWrites({ attempts, faults, silenceMsMax }: ApplicationRecord): string | undefined {
+  const dueMs = Math.min(...faults.map((fault) => fault.dueMs))
   const writes = attempts.filter(({ isWrite }) => isWrite)
   if (writes.length > 0 && !writes.some(isAcknowledged)) return 'no write was acknowledged'
   if (faults.length === 0 || writes.length === 0) return undefined
@@ -101,7 +109,7 @@ function usualFailures(attempts: readonly Attempt[]): number {
   return successes.reduce((most, index, at) => Math.max(most, index - (successes[at - 1] ?? index) - 1), 0)
 }
 
-function spanOf(faults: readonly Injection[]): Span {
+function spanOf(faults: readonly Span[]): Span {
   return {
     startMs: Math.min(...faults.map(({ startMs }) => startMs)),
     endMs: Math.max(...faults.map(({ endMs }) => endMs)),
@@ -114,21 +122,6 @@ function periodOf({ callMs, returnMs }: Attempt, { startMs, endMs }: Span): Peri
 
 function isAcknowledged({ outcome }: Attempt): boolean {
   return outcome === 'acknowledged'
-}
-
-function whySyncingIsUntested(faults: readonly Injection[]): string | undefined {
-  const cuts = faults.filter(isPowerCut)
-  if (cuts.length === 0 && faults.some(({ fault }) => fault.kind === 'power-off'))
-    return 'syncing was not tested: power-off keeps data that was not synced, and power-cut drops it'
-  if (cuts.length > 0 && !cuts.some(({ volumes }) => volumes?.disks))
-    return 'syncing was not tested: no power cut hit the disk of a claim'
-  if (cuts.some(({ volumes }) => volumes?.directories))
-    return 'syncing was not tested on volumes that are directories: they keep data that was not synced'
-  return undefined
-}
-
-function isPowerCut({ fault }: Injection): boolean {
-  return fault.kind === 'power-cut'
 }
 
 /** Errors that differ only in a value or a port count as one. */
@@ -154,29 +147,28 @@ function longestOutageOf(attempts: readonly Attempt[]): Span {
   return longest
 }
 
-function limitsOf(faults: readonly Injection[], events: readonly TraceEvent[]): readonly string[] {
-  const states = events.filter(({ type }) => type === 'pod')
-  const limitOf = (bug: string, name: string, own: readonly Injection[]): string | [] => {
-    const { startMs } = spanOf(own)
-    if (own.length === 0) return `${bug} (no ${name})`
-    // The target may have been a kubelet, or a node without a replica.
-    if (states.length > 0 && states.every(({ atMs }) => atMs < startMs))
-      return `${bug} (no pod was seen to stop)`
-    const isJoint = own.some((one) => own.some((other) => isSimultaneous(one, other)))
+function limitsOf({ faults, replicas }: ApplicationRecord): readonly string[] {
+  const hits = faults.filter(({ touched }) => touched.length > 0)
+  const limitOf = (bug: string, name: string, own: readonly InjectedFault[]): string | [] => {
+    if (own.length === 0) return `${bug} (no ${name} of a replica)`
+    const together = own.map(
+      (one) =>
+        new Set(own.filter((other) => beginsDuring(one, other)).flatMap(({ touched }) => touched)).size,
+    )
+    const isJoint = replicas.length === 1 || together.some((count) => count > 1)
     return isJoint ? [] : `${bug} if another replica survives (one ${name} at a time)`
   }
-  const crashes = faults.filter(({ fault }) => hasHarm(fault.kind, 'crash', 'power-loss'))
+  const crashes = hits.filter(({ kind }) => hasHarm(kind, 'crash', 'power-loss'))
+  const powerCuts = hits.filter(({ kind }) => kind === 'power-cut')
   return [
-    faults.some(({ fault }) => hasHarm(fault.kind, 'partition')) ? [] : 'a split brain (no partition)',
+    hits.some(({ kind }) => hasHarm(kind, 'partition')) || replicas.length === 1
+      ? []
+      : 'a split brain (no partition)',
     limitOf('data that is only in memory', 'crash', crashes),
-    limitOf('a missing fsync', 'power-cut', faults.filter(isPowerCut)),
+    limitOf('a missing fsync', 'power-cut', powerCuts),
   ].flat()
 }
 
-/** Whether `one` began with or during `other`, and they had more than one target. */
-function isSimultaneous(one: Injection, other: Injection): boolean {
-  const isDuring = other.startMs <= one.startMs && one.startMs <= other.endMs
-  return (
-    (isDuring || one.fault.atMs === other.fault.atMs) && new Set([...one.targets, ...other.targets]).size > 1
-  )
+function beginsDuring(one: InjectedFault, other: InjectedFault): boolean {
+  return one.dueMs === other.dueMs || (other.startMs <= one.startMs && one.startMs <= other.endMs)
 }

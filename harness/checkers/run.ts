@@ -1,4 +1,5 @@
 /** The record of one simulated or real run, as saved in a run directory and shown in a report. */
+import type { ApplicationRecord } from './application-record.ts'
 import type { CheckOptions } from './check-history.ts'
 import { mergeVerdicts, type Verdict, verdictOf } from './verdict.ts'
 import type { Injection } from '../../lib/faults/fault.ts'
@@ -69,6 +70,8 @@ export interface Run {
   readonly guarantee?: string | undefined
   /** For a user's own model, which cannot be saved. */
   readonly linearization?: Linearization
+  /** Set for the run of a user's application, from release 0.9.0 on. */
+  readonly application?: ApplicationRecord
   /** The verdict on an application also says what was tested. */
   readonly verdict: Verdict & { readonly coverage?: Coverage }
   /** Where a `recorder` has saved the run, because the run did not hold. */

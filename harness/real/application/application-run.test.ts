@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import fc from 'fast-check'
@@ -13,13 +13,14 @@ import {
   deploy,
   describeRun,
   faults,
+  keep,
   linearizable,
   models,
   noLostWrites,
   recorder,
 } from '../../../cli/exports/testing.ts'
 
-const cluster = await startCluster({ isolation: 'sim', machines: 3 })
+const cluster = await startCluster({ isolation: 'sim', machines: 3, timeoutMs: 20_000 })
 const runsDir = mkdtempSync(`${tmpdir()}/skedia-applications-`)
 t.teardown(() => cluster.close().then(() => rmSync(runsDir, { recursive: true })))
 t.setTimeout(300_000)
@@ -91,9 +92,11 @@ t.test('calls are judged by a model of the catalog, key by key, among their faul
   const acquire = (key: string) => history.call('c1', { type: 'acquire' }, async () => true, key)
   await Promise.all(['a', 'b'].map(acquire))
   await history.run([pause], [])
+  t.same(history.result(model).verdict.doubts, ['no operation succeeded after the faults'])
+  await acquire('c')
   t.ok(linearizable(history.result(model)))
   await acquire('a')
-  t.throws(() => linearizable(history.operations, model), /violated.*#2.*pause node.*report\.html/s)
+  t.throws(() => linearizable(history.operations, model), /violated.*#3.*pause node.*report\.html/s)
   t.match(saved('latest'), { verdict: { result: 'violated' }, strikes: [{ fault: pause }] })
 })
 
@@ -185,8 +188,12 @@ t.test('a write that returns false may be stored or not, and a read of nothing g
   await history.write('a', () => false)
   await history.read(async () => stored)
   t.ok(noLostWrites((await replayRun(history.result())).run))
-  await history.read(async () => stored.map((value) => `"${value}"`))
+  await history.read(async () => [])
   t.throws(() => noLostWrites(history.result()), /1 of 1 ack.*none of the written values/s)
+  await t.rejects(
+    history.read(async () => stored.map((value) => `"${value}"`)),
+    /each value as it was written/,
+  )
 })
 
 t.test(
@@ -204,6 +211,82 @@ t.test(
     t.match(describeRun(history.result()), /✓ held.*! the last read failed: .*refused/s)
   },
 )
+
+t.test('a run of release 0.8.0 opens, and keeps its verdict', async (t) => {
+  const old = readRun(createNodeFiles(), 'harness/real/application/testdata/run-0.8.0')
+  const { run } = await replayRun(old)
+  t.same(run.verdict, old.verdict)
+  t.match(describeRun(run), /1 of 6 acknowledged writes are missing.*db-0 +3 ok.*kill pod\/db-0/s)
+  t.ok(existsSync(`${keep(run, 'old', runsDir)}/report.html`))
+})
+
+t.test('a query builder runs once, and a typo in the read is no failed recovery', async (t) => {
+  const [history, stored] = [recorder(cluster, { runsDir }), new Array<string>()]
+  const query = (value: string): object =>
+    new Proxy(
+      {},
+      {
+        get: (_, name) =>
+          name === 'then' ? (resolve: (count: number) => void) => resolve(stored.push(value)) : undefined,
+      },
+    )
+  await history.write('a', query)
+  t.equal(stored.length, 1)
+  await history.run([pause], [() => history.write('a', query)])
+  await t.rejects(history.read(async () => Object(stored).all()))
+  t.match(history.result().verdict, { result: 'unknown', doubts: [/mistake: .*all is not a function/] })
+})
+
+t.test('an isolate needs no direction', async (t) => {
+  const history = recorder(cluster, { runsDir })
+  await history.run([{ kind: 'isolate', target: 'n2', atMs: 0, durationMs: 50 }], [])
+  t.match(history.result().strikes, [{ fault: { direction: 'both' } }])
+})
+
+t.test('a failure that a write returns is no acknowledgement, and other results are', async (t) => {
+  const history = recorder(cluster, { runsDir })
+  const failures = [
+    new Error('x'),
+    { statusCode: 500 },
+    { ok: 0 },
+    { acknowledged: false },
+    { pid: 7, status: 1 },
+    { error: 'x' },
+  ]
+  const successes = [
+    undefined,
+    0,
+    'OK',
+    [],
+    new Response(),
+    { ok: 1 },
+    { pid: 7, status: 0 },
+    { status: 'created', error: null },
+  ]
+  for (const result of failures) t.notOk(await history.write('a', async () => result), JSON.stringify(result))
+  for (const result of successes) t.ok(await history.write('a', async () => result), JSON.stringify(result))
+  history.result()
+})
+
+t.test('a write that leaves its request running is a mistake, and never a loss', async (t) => {
+  const real = {
+    nowMs: () => cluster.nowMs(),
+    sleep: (ms: number) => cluster.sleep(ms),
+    faults: cluster.faults,
+  }
+  for (const perform of [
+    () => void cluster.sleep(5),
+    async () => void cluster.sleep(5),
+    () => [cluster.sleep(5)],
+    () => execFile('true'),
+  ]) {
+    const history = recorder(real, { runsDir })
+    t.ok(await history.write('a', () => void spawnSync('true')))
+    await t.rejects(history.write('a', perform), /write returned before its request had finished/)
+    await history.read(async () => [])
+    t.match(history.result().verdict, { result: 'unknown', doubts: [/the client has a mistake/] })
+  }
+})
 
 t.test('a pause of the clients is no outage', async (t) => {
   const history = recorder(cluster, { runsDir })
@@ -280,7 +363,8 @@ t.test('a test says which crashes it lacked, and renews only its own claims', as
         },
       ),
     )
-  t.match(await kill('s1'), /✓ held.*only in memory \(no pod was seen to stop\)/s)
+  for (const targets of [['s1', 'n1'], []])
+    t.match(await kill(...targets), /inconclusive.*no fault (touched|hit)/s)
   t.match(await kill('pod/db-0'), /✓ held.*only in memory if another replica survives/s)
   t.match(await kill(...app.targets.pods), /✓ held.*\(no partition\), or a missing fsync/s)
   t.same(
@@ -307,9 +391,12 @@ t.test('an application that does not recover is a result, which says why its pod
     write: (_, value) => stored.push(value),
     read: async ({ name }) => stored.slice(name === 'db-1' ? 1 : 0),
   })
-  t.match(describeRun(diverged), /✗ did not recover.*db-1 lacks 1 value/s)
+  t.match(describeRun(diverged), /✗ .*\n.*divergence: .*db-1 lacks 1 write\n/)
+  t.same(saved('latest').verdict.violations[0]?.lacking, { 'db-1': [0] })
+  t.same((await replayRun(saved('latest'))).run.verdict, diverged.verdict)
   let writes = 0
-  const write = async (): Promise<void> => {
+  const write = async (_: unknown, value: string): Promise<void> => {
+    stored.push(value)
     writes += 1
     if (writes !== 10) return
     await own.client
@@ -317,7 +404,7 @@ t.test('an application that does not recover is a result, which says why its pod
       .patch('n1', { spec: { unschedulable: true } }, { type: 'merge' })
     await own.client.resource(resources.pods, 'default').delete('db-1', { gracePeriodSeconds: 0 })
   }
-  const run = await app.test(schedule, { runsDir, write, read: async () => [] })
+  const run = await app.test(schedule, { runsDir, write, read: async () => stored })
   t.match(describeRun(run), /✗ did not recover\n.*pod\/db-1 is not ready \(Pending\).*unschedulable/)
   t.match(JSON.stringify(saved('latest').record), 'Event of pod/db-1: FailedScheduling')
   const writesAtVerdict = writes

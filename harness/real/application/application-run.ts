@@ -1,91 +1,54 @@
 /**
- * Runs a user's own clients while a cluster suffers faults, and judges what they have recorded. See
- * `docs/tutorials/applications.md`.
+ * Runs a user's own clients while a cluster suffers faults, and records what they observe. `judgeApplication`
+ * then gives the verdict.
  */
-import { fieldOf } from '../../../lib/api/meta/json.ts'
-import type { Fault, Injection, Schedule } from '../../../lib/faults/fault.ts'
-import { type Miss, missesOf } from '../../../lib/faults/misses.ts'
+import { dirname } from 'node:path'
+import { clusterPaths } from '../../../cluster/definition/cluster-file.ts'
 import { type ClusterInternals, clusterInternals } from '../../../cluster/library/internals.ts'
-import { messageOf } from '../../../lib/platform/assert.ts'
+import { fieldOf } from '../../../lib/api/meta/json.ts'
+import type { Pod } from '../../../lib/api/types.ts'
+import { completed, type Schedule, type WrittenSchedule } from '../../../lib/faults/fault.ts'
+import { withAnySignal } from '../../../lib/platform/async/signals.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { warn, warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
-import { withAnySignal } from '../../../lib/platform/async/signals.ts'
 import { duration } from '../../../lib/trace/wording.ts'
-import { checkLostWrites } from '../../checkers/lost-writes.ts'
+import type { ApplicationRecord, Attempt, VolumeUse } from '../../checkers/application-record.ts'
+import { judgeApplication } from '../../checkers/application-verdict.ts'
 import type { SearchLimits } from '../../checkers/engine/budget.ts'
 import type { Model } from '../../checkers/models/model.ts'
+import { type Run, withinRun } from '../../checkers/run.ts'
 import { runOfHistory } from '../../checkers/user-run.ts'
-import { mergeVerdicts, type Verdict, verdictOf, type Violation } from '../../checkers/verdict.ts'
-import { isOk, mayWrite, type OkOperation, type Operation, steps } from '../../history/history.ts'
+import { isOk, type Operation, steps } from '../../history/history.ts'
 import { callOf, type ModelOperation } from '../../history/model-operation.ts'
 import { Recorder as HistoryRecorder } from '../../history/recorder.ts'
-import { type Run, withinRun } from '../../checkers/run.ts'
-import { type Attempt, coverageOf, stoppedWrites } from '../../checkers/coverage.ts'
+import {
+  callClient,
+  ClientMistake,
+  errorText,
+  isProgramError,
+  isResponse,
+  requireUnchanged,
+  throwIfFailure,
+  valuesOf,
+} from './client-results.ts'
 import { Evidence } from './evidence.ts'
-import { PodObserver } from './pod-observer.ts'
-
-/** The part of a `Cluster` that a recorder uses. */
-export interface RecordedCluster {
-  nowMs(): number
-  sleep(durationMs: number): Promise<void>
-  readonly faults: {
-    run(
-      schedule: Schedule,
-      options?: { onInjection(injection: Injection): void },
-    ): Promise<readonly Injection[]>
-  }
-}
-
-export interface RecorderOptions {
-  /** The heading of the report. */
-  readonly title?: string
-  /** After this time, a `write` or `call` is aborted and its outcome is unknown. Default 1,000. */
-  readonly timeoutMs?: number
-  /** The pause of each client of `run` between two turns. Default 50. */
-  readonly intervalMs?: number
-  /** Where a run that does not hold is saved. Default `runs`. */
-  readonly runsDir?: string
-}
-
-export interface Recorder<Input = unknown, Output = unknown> {
-  /**
-   * Calls each client again and again, until a second after the schedule has ended.
-   * @throws the first error of a client or of the schedule, once no fault is active
-   */
-  run(schedule: Schedule, clients: readonly (() => unknown)[]): Promise<void>
-  /**
-   * `perform` must store `value`, a whole number in decimal below 2³¹ that no other write gets. The write
-   * has failed if `perform` returns `false`, and its outcome is unknown if `perform` throws or times out.
-   * @returns whether it was acknowledged
-   */
-  write(client: string, perform: (value: string, signal: AbortSignal) => unknown): Promise<boolean>
-  /**
-   * `perform` must return all stored values. Only the last read counts.
-   * @throws its error. After faults, the result is then that the application did not recover.
-   */
-  read(perform: () => Promise<Iterable<string | number>>): Promise<void>
-  /** Checks for lost writes, and with a model the operations of `call`. Saves a run that does not hold. */
-  result<State>(model?: Model<State, Input, Output>, limits?: SearchLimits): Run
-  /** Records an operation of a model on the object `key`. @returns undefined if its outcome is unknown */
-  call(
-    client: string,
-    input: Input,
-    perform: (signal: AbortSignal) => Promise<Output>,
-    key?: string,
-  ): Promise<Output | undefined>
-  /** Those of `call`, for `linearizable(operations, model)`. */
-  readonly operations: readonly ModelOperation<Input, Output>[]
-}
-
-/** By its `operations`, so that a check of those finds the faults and pods of their run. */
-export const recorders = new WeakMap<object, Pick<Recorder, 'result'>>()
+import { FaultLog } from './fault-log.ts'
+import { placeOf, PodObserver, podTarget } from './pod-observer.ts'
+import type { RecordedCluster, Recorder, RecorderOptions } from './recorder.ts'
+import { ReplicaVolumes } from './replica-volumes.ts'
 
 const tailMs = 1_000
+/** The pace of everything that only waits for the application. */
+const pollMs = 500
+/** The kubelet's longest back-off, and some time for the restart. */
+const backOffMsMax = 330_000
 const prefix = 'set/'
 const acknowledged = { type: 'ok', revision: 0, succeeded: true, results: [] } as const
-/** They tell reads from writes if the model has no `isReadOnly`. */
+/** The types of a call's input that count as reads if the model has no `isReadOnly`. */
 const readTypes: readonly unknown[] = ['read', 'get', 'contains']
+/** The property of a recorder's `operations` that leads back to the recorder. */
+const recorderKey = Symbol('recorder')
 let lastValue: number | undefined
 
 /** @throws RangeError */
@@ -96,59 +59,77 @@ export function recorder<Input = unknown, Output = unknown>(
   return new ApplicationRun(cluster, options)
 }
 
+/** The recorder whose `operations` these are, so that a check of them can show the faults and pods too. */
+export function recorderOf(operations: unknown): Pick<Recorder, 'result'> | undefined {
+  return Object(operations)[recorderKey]
+}
+
+/** What the recorder learns in the course of a run, apart from the operations and the faults. */
+type Notes = Pick<ApplicationRecord, 'failure' | 'lacking' | 'mistake' | 'hasUnawaitedWork' | 'interruptions'>
+
 export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
+  lastWriteError: unknown
   readonly #cluster: RecordedCluster
   readonly #internals: ClusterInternals | undefined
   readonly #options: Required<RecorderOptions>
+  /** The pods of an `Application.test`. Without them, the replicas are inferred. */
+  readonly #testedPods: readonly string[] | undefined
   readonly #zeroMs: number
   readonly #recorder = new HistoryRecorder<Input, Output>({ monotonicMs: () => this.#nowMs() })
   readonly #pods: PodObserver | undefined
+  readonly #volumes: ReplicaVolumes | undefined
   readonly #evidence: Evidence
   readonly #attempts: (Attempt & { readonly call?: { readonly input: Input } | undefined })[] = []
-  readonly #schedules: {
-    readonly faults: Schedule
-    readonly startMs: number
-    injections: readonly Injection[]
-  }[] = []
-  readonly #misses: Miss[] = []
-  /** The errors of the last schedule and of the last wait for the recovery. */
-  #runError: string | undefined
-  #recoveryFailure: Violation | undefined
+  readonly #faults: FaultLog
+  readonly #notes: { -readonly [Name in keyof Notes]: Notes[Name] } = {
+    hasUnawaitedWork: false,
+    interruptions: [],
+  }
+  #volumeUses: { readonly atMs: number; readonly uses: readonly VolumeUse[] } = { atMs: 0, uses: [] }
+  #hasSynced = false
 
-  constructor(cluster: RecordedCluster, options: RecorderOptions) {
+  constructor(cluster: RecordedCluster, options: RecorderOptions, testedPods?: readonly string[]) {
     if (typeof cluster?.nowMs !== 'function')
       throw new RangeError('recorder expects the cluster of startCluster()')
-    warnOfUnknownOptions('recorder', options, ['title', 'timeoutMs', 'intervalMs', 'runsDir'])
+    warnOfUnknownOptions('recorder', options, ['title', 'timeoutMs', 'intervalMs', 'runsDir', 'syncDisks'])
     const {
       title = 'an application under faults',
       timeoutMs = 1_000,
       intervalMs = 50,
       runsDir = 'runs',
+      syncDisks = false,
     } = options
     for (const [name, value] of Object.entries({ timeoutMs, intervalMs }))
       if (!(value > 0 && Number.isFinite(value)))
         throw new RangeError(`${name} must be positive, found ${value}`)
     const internals = clusterInternals.get(cluster)
+    const hasDisks = internals?.settings.volumeType === 'disk'
+    if (syncDisks && !hasDisks) throw new RangeError("syncDisks needs a cluster with volumeType: 'disk'")
     this.#cluster = cluster
     this.#internals = internals
-    this.#options = { title, timeoutMs, intervalMs, runsDir }
+    this.#options = { title, timeoutMs, intervalMs, runsDir, syncDisks }
+    this.#testedPods = testedPods
     this.#zeroMs = cluster.nowMs()
+    this.#faults = new FaultLog(cluster, this.#zeroMs)
     this.#pods = internals && new PodObserver(internals, () => this.#nowMs())
+    if (hasDisks) this.#volumes = new ReplicaVolumes(clusterPaths(dirname(`${cluster.kubeconfigPath}`)).nodes)
     this.#evidence = new Evidence(runsDir, internals?.closed)
-    recorders.set(this.#recorder.calls, this)
+    Object.defineProperty(this.#recorder.calls, recorderKey, { value: this })
   }
 
   get operations(): readonly ModelOperation<Input, Output>[] {
-    // Whoever takes them judges them, perhaps as a copy.
+    // The caller will judge the operations, perhaps as a copy, so the run need not be saved as unfinished.
     if (this.#recorder.operations.length === 0) this.#evidence.release()
     return this.#recorder.calls
   }
 
-  async run(schedule: Schedule, clients: readonly (() => unknown)[]): Promise<void> {
-    this.#runError = undefined
-    await this.#observed(() => this.#play(schedule, clients)).catch((error: unknown) => {
-      this.#runError = `the run ended with an error: ${errorText(error)}`
-      this.#evidence.announce(this.#judge())
+  async run(schedule: WrittenSchedule, clients: readonly (() => unknown)[]): Promise<void> {
+    if (![schedule, clients].every(Array.isArray) || clients.some((client) => typeof client !== 'function'))
+      throw new RangeError('run(schedule, clients) needs a list of faults, and a list of functions')
+    this.#notes.interruptions = []
+    await this.#observed(() => this.#play(completed(schedule), clients)).catch((error: unknown) => {
+      this.#notes.interruptions = [`the run ended with an error: ${errorText(error)}`]
+      this.#evidence.announce(this.#snapshot())
       throw error
     })
   }
@@ -161,43 +142,37 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       steps({ type: 'put', key: prefix + value, value, isBlind: true }),
     )
     const settle = this.#attempt(client)
-    const [outcome, code] = await this.#inTime(async (signal) => perform(value, signal)).then(
-      (result) =>
-        result === false ? (['failed', 'not acknowledged'] as const) : (['acknowledged'] as const),
-      (error: unknown) => ['unknown', errorText(error)] as const,
-    )
-    settle(outcome, code)
-    finish(outcome === 'acknowledged' ? acknowledged : { type: outcome, code })
-    return outcome === 'acknowledged'
+    try {
+      const result = await this.#perform('write', (signal) => perform(value, signal))
+      throwIfFailure(result)
+      const code = 'not acknowledged'
+      settle(result === false ? 'failed' : 'acknowledged', code)
+      finish(result === false ? { type: 'failed', code } : acknowledged)
+      return result !== false
+    } catch (error) {
+      this.lastWriteError = error
+      settle('unknown', error)
+      finish({ type: 'unknown', code: errorText(error) })
+      if (error instanceof ClientMistake) throw error
+      return false
+    }
   }
 
   async read(perform: () => Promise<Iterable<string | number>>): Promise<void> {
     requireFunction('read(perform)', perform)
     const finish = this.#recorder.begin('reader', steps({ type: 'get', key: prefix, isPrefix: true }))
-    const found = await this.#savingIfHung('the read', this.recovery(perform)).catch((error: unknown) => {
+    try {
+      const found = valuesOf(await this.untilRecovered(() => this.#savingIfHung('the read', perform())))
+      const written = this.#writeIds()
+      requireUnchanged(found, new Set(written.keys()))
+      const entries = found
+        .filter((value) => written.has(value))
+        .map((value) => ({ key: prefix + value, value, createRevision: 0, modRevision: 0, version: 0 }))
+      finish({ ...acknowledged, results: [entries] })
+    } catch (error) {
       finish({ type: 'failed', code: errorText(error) })
       throw error
-    })
-    const written = new Set(this.#recorder.operations.map(keyOf))
-    const entries = valuesOf(found)
-      .map((value) => ({ key: prefix + value, value, createRevision: 0, modRevision: 0, version: 0 }))
-      .filter(({ key }) => key !== prefix && written.has(key))
-    finish({ ...acknowledged, results: [entries] })
-  }
-
-  /** If `wait` throws after a fault, the application has not recovered. @throws its error */
-  async recovery<T>(wait: () => Promise<T>): Promise<T> {
-    this.#recoveryFailure = undefined
-    return this.#observed(wait).catch((error: unknown) => {
-      const unready = this.#pods?.unready ?? []
-      const message = [
-        ...(unready.length > 0 ? unready : ['no pod is reported as unready']),
-        errorText(error),
-      ].join('\n')
-      if (!this.#internals?.closed.aborted)
-        this.#recoveryFailure = { checker: 'recovery', message, atMs: this.#nowMs(), operations: [] }
-      throw error
-    })
+    }
   }
 
   async call(
@@ -210,40 +185,74 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     const finish = this.#recorder.beginCall(client, input, key)
     const settle = this.#attempt(client, { input })
     try {
-      const output = await this.#inTime(perform)
+      const output = await this.#perform('call', perform)
       finish(output)
       settle('acknowledged')
       return output
     } catch (error) {
-      settle('unknown', errorText(error))
+      settle('unknown', error)
+      if (error instanceof ClientMistake) throw error
       return undefined
     }
   }
 
   result<State>(model?: Model<State, Input, Output>, limits?: SearchLimits): Run {
-    const run = this.#evidence.save(this.#judge(model, limits))
+    const run = this.#evidence.save(this.#snapshot(model, limits))
     for (const warning of run.verdict.coverage?.warnings ?? []) warn(`${run.title}: ${warning}`)
     return run
   }
 
+  /** If `wait` throws after a fault, the application has not recovered. @throws the error of `wait` */
+  async untilRecovered<T>(wait: () => Promise<T>): Promise<T> {
+    this.#notes.failure = undefined
+    return this.#observed(() => this.#excusingBackOffs(wait)).catch((error: unknown) => {
+      const message = [...(this.#pods?.unready() ?? []), errorText(error)].join('\n')
+      // `Application.test` has seen its client work, so a later TypeError comes from a strange response.
+      const isTypo = this.#testedPods === undefined && isProgramError(Object(error).cause ?? error)
+      const isMistake = error instanceof ClientMistake || isTypo
+      if (!this.#internals?.closed.aborted) this.#notes.failure = { message, atMs: this.#nowMs(), isMistake }
+      throw error
+    })
+  }
+
+  /** `reads` has the values of each replica, by its name. */
+  noteDivergence(reads: ReadonlyMap<string, ReadonlySet<string>>): void {
+    const stored = [...this.#writeIds()].filter(([value]) =>
+      [...reads.values()].some((own) => own.has(value)),
+    )
+    const lacking = [...reads].map(
+      ([name, own]) => [name, stored.filter(([value]) => !own.has(value)).map(([, id]) => id)] as const,
+    )
+    this.#internals?.closed.throwIfAborted()
+    this.#notes.lacking = Object.fromEntries(lacking.filter(([, ids]) => ids.length > 0))
+  }
+
+  /** Carries out the option `syncDisks`. @returns whether this call has synced */
+  async syncDisksOnce(): Promise<boolean> {
+    if (!this.#options.syncDisks || this.#hasSynced) return false
+    this.#hasSynced = true
+    await this.#volumes?.sync()
+    return true
+  }
+
   async #play(faults: Schedule, clients: readonly (() => unknown)[]): Promise<void> {
     const cluster = this.#cluster
-    const played = { faults, startMs: this.#nowMs(), injections: new Array<Injection>() }
-    const begun = new Map<Fault, Injection>()
-    const onInjection = (injection: Injection): void => {
-      played.injections = [...begun.set(injection.fault, injection).values()]
+    await this.syncDisksOnce()
+    await this.#faults.readLayout(this.#internals?.settings.machines !== undefined)
+    let [pauseMs, isOver, runningCount] = [this.#options.intervalMs, false, clients.length]
+    const repeat = async (client: () => unknown): Promise<void> => {
+      for (; !isOver; await cluster.sleep(pauseMs)) await client()
     }
-    this.#schedules.push(played)
-    let isOver = false
     const loops = Promise.allSettled(
-      clients.map(async (client) => {
-        for (; !isOver; await cluster.sleep(this.#options.intervalMs)) await client()
-      }),
+      clients.map((client) => repeat(client).finally(() => (runningCount -= 1))),
     )
     try {
-      played.injections = [...(await cluster.faults.run(faults, { onInjection }))]
-      this.#misses.push(...missesOf(faults, played.injections))
+      await this.#faults.play(faults)
+      const endMs = this.#nowMs()
       await cluster.sleep(tailMs)
+      pauseMs = Math.max(pauseMs, pollMs)
+      // `Application.test` has its own wait for the recovery.
+      if (this.#testedPods === undefined) await this.#untilSuccess(endMs, () => runningCount > 0)
     } finally {
       isOver = true
     }
@@ -251,83 +260,125 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       if (loop.status === 'rejected') throw loop.reason
   }
 
-  #judge<State>(model?: Model<State, Input, Output>, limits?: SearchLimits): Run {
-    const checked = model && runOfHistory(this.#recorder.calls, { ...limits, model })
-    const attempts = this.#attempts.map((one) =>
-      one.call && model?.isReadOnly ? { ...one, isWrite: !model.isReadOnly(one.call.input, undefined) } : one,
-    )
-    const events = this.#pods?.events ?? []
+  /**
+   * Waits until a write that began after `sinceMs` has succeeded, or any operation if no write ever has. A
+   * timeout is no error, because the verdict reports it.
+   */
+  async #untilSuccess(sinceMs: number, hasClients: () => boolean): Promise<void> {
+    const isDone = (): boolean => {
+      const successes = this.#attempts.filter(({ outcome }) => outcome === 'acknowledged')
+      const last = successes.findLast(({ isWrite }) => isWrite) ?? successes.at(-1)
+      return !hasClients() || last === undefined || last.callMs >= sinceMs
+    }
+    const wait = async (): Promise<void> => {
+      await this.#sleepUntil(isDone, this.#internals?.settings.timeoutMs ?? 0)
+      if (!isDone()) throw new Error('no operation has succeeded')
+    }
+    if (!isDone()) await this.#excusingBackOffs(wait).catch(() => {})
+  }
+
+  /**
+   * The kubelet delays each restart of a container longer than the last, by up to five minutes. The
+   * application is not to blame for that delay if a fault has killed the container, so `wait` then gets
+   * another attempt.
+   */
+  async #excusingBackOffs<T>(wait: () => Promise<T>): Promise<T> {
+    const killsOf = () => this.#faults.kills(this.#pods?.pods.map(placeOf) ?? [])
+    const lastExcusedMs = (): number => {
+      const kills = killsOf()
+      const excused = (this.#pods?.backOffs ?? []).filter(
+        ({ pod, restarts }) => restarts < kills.filter((name) => name === pod).length,
+      )
+      return Math.max(...excused.map(({ lastSeenMs }) => lastSeenMs))
+    }
+    for (let attempt = 0; ; attempt += 1) {
+      await this.#sleepUntil(() => lastExcusedMs() < this.#nowMs() - 2 * pollMs, backOffMsMax)
+      const startMs = this.#nowMs()
+      try {
+        return await wait()
+      } catch (error) {
+        if (error instanceof ClientMistake || lastExcusedMs() < startMs || attempt > killsOf().length)
+          throw error
+      }
+    }
+  }
+
+  async #sleepUntil(condition: () => boolean, timeoutMs: number): Promise<void> {
+    const endMs = this.#nowMs() + timeoutMs
+    while (!condition() && this.#nowMs() < endMs) await this.#cluster.sleep(pollMs)
+  }
+
+  /** The run so far, with its verdict. */
+  #snapshot<State>(model?: Model<State, Input, Output>, limits?: SearchLimits, interruption?: string): Run {
     const [operations, endMs] = [withoutFalseFailures(this.#recorder.operations), this.#nowMs() + 1]
-    const strikes = this.#schedules
-      .flatMap(({ injections }) => injections.filter(({ targets }) => targets.length > 0))
-      .map((one) => ({
-        ...one,
-        startMs: one.startMs - this.#zeroMs,
-        endMs: Math.min(one.endMs - this.#zeroMs, endMs),
-      }))
-    const verdict = mergeVerdicts([
-      verdictOf([], this.#doubts(attempts, strikes)),
-      checked && !operations.some(({ request }) => mayWrite(request))
-        ? verdictOf([])
-        : checkLostWrites(operations),
-      this.#judgeRecovery(strikes),
-    ])
-    const coverage = coverageOf(attempts, strikes, events)
-    const warnings = [...coverage.warnings, ...this.#warnings(verdict)]
+    const history = { operations, watches: [], startRevision: 0, isShared: true, stalls: [] }
+    const record = this.#record(model, endMs)
+    const interruptions = interruption ? [interruption, ...record.interruptions] : record.interruptions
+    const application = { ...record, interruptions }
     const run: Run = {
       title: this.#options.title,
-      command: this.#schedules
-        .map(({ faults }) => `cluster.faults.run(${JSON.stringify(faults)})`)
+      command: this.#faults.schedules
+        .map((faults) => `cluster.faults.run(${JSON.stringify(faults)})`)
         .join('; '),
-      history: { operations, watches: [], startRevision: 0, isShared: true, stalls: [] },
+      history,
       checkOptions: { model: 'set' },
-      strikes,
-      misses: [...this.#misses],
+      strikes: this.#faults.strikes(endMs),
+      misses: [...this.#faults.misses],
       samples: [],
-      record: { events },
+      record: { events: this.#pods?.events ?? [] },
       endMs,
-      verdict: { ...verdict, doubts: [...new Set(verdict.doubts)], coverage: { ...coverage, warnings } },
+      application,
+      verdict: judgeApplication(history, application),
       log: [],
     }
-    return checked ? withinRun(checked, run) : { ...run, calls: this.#recorder.calls.map(callOf) }
+    if (model === undefined) return { ...run, calls: this.#recorder.calls.map(callOf) }
+    return { ...withinRun(runOfHistory(this.#recorder.calls, { ...limits, model }), run), application }
   }
 
-  get #lastRead(): OkOperation | undefined {
-    return this.#recorder.operations.filter(isOk).findLast(({ request }) => !mayWrite(request))
+  #record<State>(model: Model<State, Input, Output> | undefined, endMs: number): ApplicationRecord {
+    const { timeoutMs, intervalMs } = this.#options
+    const { pods, areSelected } = this.#replicas()
+    const replicas = [...new Set(pods.map(({ metadata }) => podTarget(metadata)))]
+    return {
+      ...this.#notes,
+      driver: this.#testedPods ? 'test' : 'recorder',
+      hasRealPods: this.#hasRealPods,
+      hasModel: model !== undefined,
+      replicas,
+      attempts: this.#attempts.map(({ call, ...one }) =>
+        call && model?.isReadOnly ? { ...one, isWrite: !model.isReadOnly(call.input, undefined) } : one,
+      ),
+      silenceMsMax: 2 * (timeoutMs + intervalMs),
+      scheduledFaultCount: this.#faults.schedules.flat().length,
+      faults: this.#faults.injectedFaults(pods.map(placeOf), areSelected, endMs),
+      volumes: this.#volumeUses.uses,
+      unready: this.#pods?.unready(replicas) ?? [],
+    }
   }
 
-  /** One successful read after the faults proves the recovery. A failure during them proves nothing. */
-  #judgeRecovery(strikes: readonly Injection[]): Verdict {
-    const [read, failure] = [this.#lastRead, this.#recoveryFailure]
-    const isAfterFaults = (atMs: number): boolean => strikes.every(({ endMs }) => endMs <= atMs)
-    if (read && isAfterFaults(read.callMs)) return verdictOf([])
-    if (failure && strikes.length === 0)
-      return verdictOf([], [`the application failed without a fault: ${failure.message}`])
-    if (failure && isAfterFaults(failure.atMs)) return verdictOf([failure])
-    return verdictOf([], read ? ['the last read began before the last fault had ended'] : [])
+  /**
+   * The pods of the test, or else those of any `deploy`, or else all. A pod that was replaced is listed
+   * twice.
+   */
+  #replicas(): { readonly pods: readonly Pod[]; readonly areSelected: boolean } {
+    const [all = [], deployed = []] = [this.#pods?.pods, this.#pods?.deployedPods]
+    const tested =
+      this.#testedPods && all.filter(({ metadata }) => this.#testedPods?.includes(podTarget(metadata)))
+    const selected = tested ?? (deployed.length > 0 ? deployed : undefined)
+    return { pods: selected ?? all, areSelected: selected !== undefined }
   }
 
-  #warnings({ result, violations }: Verdict): readonly string[] {
-    const failure = this.#recoveryFailure
-    return [
-      ...(failure ? [] : (this.#pods?.unready ?? []).map((text) => `at the end, ${text}`)),
-      result === 'held' && failure && `the last read failed: ${failure.message.replaceAll('\n', '; ')}`,
-      violations.some(({ checker }) => checker === 'lost-writes') &&
-        this.#lastRead?.outcome.results.flat().length === 0 &&
-        'the read has none of the written values; check that it returns them unchanged, and removes none',
-    ].filter((warning) => typeof warning === 'string')
-  }
-
-  #doubts(attempts: readonly Attempt[], strikes: readonly Injection[]): readonly string[] {
-    const dueTimes = this.#schedules.flatMap(({ startMs, injections }) =>
-      injections.map(({ fault }) => startMs + fault.atMs),
+  /** By value, the id of its write. */
+  #writeIds(): ReadonlyMap<string, number> {
+    const ids = new Map(
+      this.#recorder.operations.map((one) => [`${keyOf(one)}`.slice(prefix.length), one.id]),
     )
-    const silenceMsMax = 2 * (this.#options.timeoutMs + this.#options.intervalMs)
-    return [
-      this.#runError,
-      strikes.length === 0 && this.#misses.length > 0 && 'no fault hit anything',
-      stoppedWrites(attempts, strikes, { dueMs: Math.min(...dueTimes), silenceMsMax }),
-    ].filter((doubt) => typeof doubt === 'string')
+    ids.delete('')
+    return ids
+  }
+
+  get #hasRealPods(): boolean {
+    return this.#internals?.settings.runtime !== 'fake'
   }
 
   async #observed<T>(work: () => Promise<T>): Promise<T> {
@@ -335,11 +386,14 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     return this.#pods ? this.#pods.during(work) : work()
   }
 
-  /** The user's code may take as long as it needs, but a test runner that gives up on it may use SIGKILL. */
+  /**
+   * Saves the run so far if `work` takes very long. The user's code may take as long as it needs, but a test
+   * runner that gives up on that code may use SIGKILL.
+   */
   async #savingIfHung<T>(who: string, work: Promise<T>): Promise<T> {
     if (this.#internals === undefined) return work
     const [{ settings, platform, closed }, ended] = [this.#internals, new AbortController()]
-    // A `waitFor` in that code times out first.
+    // Twice the timeout, so that a `waitFor` in the user's code times out first.
     const limitMs = 2 * settings.timeoutMs
     const save = (): void => {
       this.#evidence.announce(this.#unfinished(`${who} has not returned for ${duration(limitMs)}`))
@@ -349,34 +403,64 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       save,
       () => {},
     )
-    return work.finally(() => ended.abort())
+    return Promise.resolve(work).finally(() => ended.abort())
   }
 
   #guard(): void {
     this.#evidence.guard((cause) => this.#unfinished(`${cause} before the run had a result`))
   }
 
+  /** A run that already has a verdict keeps it. */
   #unfinished(reason: string): Run {
-    const run = this.#judge()
-    const doubts = [reason, ...run.verdict.doubts]
-    return run.verdict.result === 'unknown' ? { ...run, verdict: { ...run.verdict, doubts } } : run
+    const run = this.#snapshot()
+    return run.verdict.result === 'unknown' ? this.#snapshot(undefined, undefined, reason) : run
   }
 
   /** Counts a write, or else a `call`, for the coverage. @returns the function that counts its outcome */
   #attempt(
     client: string,
     call?: { readonly input: Input },
-  ): (outcome: Attempt['outcome'], error?: string) => void {
+  ): (outcome: Attempt['outcome'], error?: unknown) => void {
     const isWrite = !readTypes.includes(fieldOf(call?.input, 'type') ?? call?.input)
     const begun = { client: `${client}`, isWrite, call, callMs: this.#nowMs() }
-    const id = this.#attempts.push({ ...begun, returnMs: begun.callMs, outcome: 'unknown' }) - 1
+    const id =
+      this.#attempts.push({ ...begun, returnMs: begun.callMs, outcome: 'unknown', hasResponse: false }) - 1
     this.#guard()
     return (outcome, error) => {
-      this.#attempts[id] = { ...begun, returnMs: this.#nowMs(), outcome, error }
+      const text = outcome === 'acknowledged' ? undefined : errorText(error)
+      this.#attempts[id] = {
+        ...begun,
+        returnMs: this.#nowMs(),
+        outcome,
+        error: text,
+        hasResponse: isResponse(error),
+      }
+      if (outcome === 'acknowledged' && isWrite) this.#noteVolumeUses()
     }
   }
 
-  /** The cluster's sleep cannot be cancelled, so it is taken in short steps. */
+  /** After a fault, the volumes would also show what the application writes when it restarts. */
+  #noteVolumeUses(): void {
+    const [volumes, atMs] = [this.#volumes, this.#nowMs()]
+    if (volumes === undefined) return
+    const isDue = this.#faults.strikes(atMs).length === 0 && atMs - this.#volumeUses.atMs >= pollMs
+    if (isDue || this.#volumeUses.uses.length === 0)
+      this.#volumeUses = { atMs, uses: this.#replicas().pods.flatMap((pod) => volumes.usesOf(pod)) }
+  }
+
+  /** @throws ClientMistake, or the error of `perform` */
+  async #perform<T>(name: string, perform: (signal: AbortSignal) => T | Promise<T>): Promise<T> {
+    const { result, missing } = await this.#inTime((signal) => callClient(() => perform(signal)))
+    if (missing === undefined) return result
+    this.#notes.hasUnawaitedWork = true
+    // With simulated pods, the function may be the application itself, which goes on working in the
+    // background.
+    if (missing === 'await' && !this.#hasRealPods) return result
+    this.#notes.mistake = `${name} returned before its request had finished; it must ${missing} the promise of that request`
+    throw new ClientMistake(this.#notes.mistake)
+  }
+
+  /** Enforces `timeoutMs`. The cluster's `sleep` cannot be cancelled, so the timer sleeps in short steps. */
   async #inTime<T>(perform: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const late = new AbortController()
     const endMs = this.#nowMs() + this.#options.timeoutMs
@@ -386,7 +470,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       while (!isSettled && this.#nowMs() < endMs)
         await this.#cluster.sleep(Math.min(50, this.#options.timeoutMs))
       if (isSettled) return work
-      late.abort(new Error('timed out'))
+      late.abort(Object.assign(new Error('timed out'), { code: 'ETIMEDOUT' }))
       throw late.signal.reason
     }
     try {
@@ -405,8 +489,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
 }
 
 /**
- * A value that an earlier run has left in the application would hide the loss of an equal one. Such a run may
- * have been that of another process, so each process starts at a random point.
+ * A value that an earlier run has left in the application would hide the loss of an equal value. The earlier
+ * run may belong to another process, so each process starts at a random point.
  */
 function nextValue(): string {
   lastValue ??= 1e9 + createNodePlatform({ component: 'library', logLevel: 'silent' }).random.int(1e9)
@@ -414,19 +498,14 @@ function nextValue(): string {
   return `${lastValue}`
 }
 
-/** The result of a read, sorted and without repetitions. @throws RangeError */
-export function valuesOf(found: Iterable<string | number>): readonly string[] {
-  const values = typeof found === 'object' && found?.[Symbol.iterator] ? [...found] : undefined
-  if (!values?.every((value) => typeof value !== 'object'))
-    throw new RangeError('a read must return a list of the stored values, as strings or numbers')
-  return [...new Set(values.map(String))].sort()
-}
-
 function keyOf({ request }: Operation): string | undefined {
   return 'success' in request ? request.success[0]?.key : undefined
 }
 
-/** In a history, a failed write has no effect. A client that returns `false` does not promise that. */
+/**
+ * In a history, a failed write has no effect, but a client that returns `false` may have stored its value.
+ * Such a write becomes one with an unknown outcome if a read has found it.
+ */
 function withoutFalseFailures(operations: readonly Operation[]): readonly Operation[] {
   const found = new Set<unknown>(
     operations.filter(isOk).flatMap(({ outcome }) => outcome.results.flat().map(({ key }) => key)),
@@ -438,19 +517,7 @@ function withoutFalseFailures(operations: readonly Operation[]): readonly Operat
   )
 }
 
-/** One line. The real error of a program is its `stderr`, and that of `fetch` or `waitFor` is the cause. */
-export function errorText(error: unknown): string {
-  const { cause, stderr } = Object(error)
-  const [own = ''] = (String(stderr ?? '') || messageOf(error)).split(/\n {2}(?:last error|[a-z]\d+): /)
-  const text = (cause === undefined ? own : `${own}: ${messageOf(cause)}`)
-    .replace(/[\s\p{Cc}]+/gu, ' ')
-    .trim()
-  return text.length > 300
-    ? `${text.slice(0, 100)}…${text.slice(-200)}`
-    : text || 'an error without a message'
-}
-
-/** Its error would otherwise pass for an unknown outcome. */
+/** The TypeError of calling something else would pass for an unknown outcome. */
 function requireFunction(signature: string, perform: unknown): void {
   if (typeof perform !== 'function') throw new RangeError(`${signature} needs a function as perform`)
 }

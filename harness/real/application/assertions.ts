@@ -6,7 +6,7 @@ import type { SearchLimits } from '../../checkers/engine/budget.ts'
 import type { AnyModel, Model } from '../../checkers/models/model.ts'
 import { findingsOfHistory } from '../../checkers/user-run.ts'
 import type { Verdict } from '../../checkers/verdict.ts'
-import { recorders } from './application-run.ts'
+import { recorderOf } from './application-run.ts'
 import type { ModelOperation } from '../../history/model-operation.ts'
 import type { RegisterHistory, RegisterInput } from '../../history/register-history.ts'
 import type { Run } from '../../checkers/run.ts'
@@ -56,7 +56,7 @@ export function linearizable(subject: unknown, second?: unknown, third?: Lineari
       : trusted<LinearizableOptions>((isModel ? third : (second ?? third)) ?? {})
   if (model || !('verdict' in Object(subject))) {
     warnOfUnknownOptions('linearizable', options, ['onInconclusive', ...limitNames])
-    const recorded = model && recorders.get(Object(subject))?.result(model, options)
+    const recorded = model && recorderOf(subject)?.result(model, options)
     if (recorded?.verdict.result === 'held') return true
     const { result, findings } = withTerminalProgress((onProgress) =>
       findingsOfHistory(trusted(subject), { ...options, model, onProgress }),
@@ -65,7 +65,8 @@ export function linearizable(subject: unknown, second?: unknown, third?: Lineari
     const details = `${findings}\n${detailsText(recorded)}`.replace(/^\n/, '')
     if (recorded.linearization || result !== 'held')
       return requireHeld(recorded.linearization ? 'violated' : result, details, options)
-    // A list gets the same verdict as its copy. `linearizable(recorder.result(model))` judges the whole run.
+    // A recorder's list of operations gets the same verdict as a copy of that list, which has no run.
+    // `linearizable(recorder.result(model))` judges the whole run.
     warn(`the operations are linearizable, but their run did not hold\n${details.trimEnd()}`)
     return true
   }

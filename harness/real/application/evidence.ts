@@ -1,4 +1,6 @@
-/** Saves a run that did not hold, also if its cluster or its program ends before anybody asks for it. */
+/**
+ * Saves a run that did not hold, also if the cluster or the program ends before the user asks for the result.
+ */
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { createNodeFiles } from '../../../lib/platform/node/files.ts'
 import { beforeProcessEnds, printNow } from '../../../lib/platform/node/process-end.ts'
@@ -9,7 +11,7 @@ import type { Run } from '../../checkers/run.ts'
 export class Evidence {
   readonly #runsDir: string
   readonly #closed: AbortSignal | undefined
-  /** Chosen at the first save. Later ones replace that. */
+  /** The name of the run's directory. The first save chooses it, and later saves overwrite that directory. */
   #name: string | undefined
   #release: (() => void) | undefined
 

@@ -1,11 +1,13 @@
 /**
- * Records the states, Events and logs of a cluster's pods. It collects them as they happen, because a kubelet
- * keeps the log of only one ended container, and because a program that is exiting can fetch nothing.
+ * Records the states, Events and logs of a cluster's pods. The observer collects them as they happen,
+ * because a kubelet keeps the log of only one ended container, and a program that is exiting can fetch
+ * nothing.
  */
 import { events } from '../../../lib/api/core/event.ts'
 import { podStatusText } from '../../../lib/api/core/pod-columns.ts'
 import { isPodReady, podCondition } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
+import { services } from '../../../lib/api/core/service.ts'
 import type { ContainerStatus, Event, Pod } from '../../../lib/api/types.ts'
 import type { ApiClient } from '../../../lib/client/index.ts'
 import { clientOver } from '../../../cluster/library/clients/connection.ts'
@@ -15,9 +17,20 @@ import { sleep, withDeadline } from '../../../lib/platform/clock.ts'
 import { withAnySignal } from '../../../lib/platform/async/signals.ts'
 import type { PodState, TraceEvent } from '../../../lib/trace/events.ts'
 import { describePod } from '../../../lib/trace/pod-sentences.ts'
+import type { PlacedPod } from './fault-reach.ts'
 import { lineLengthMax, PodLog } from './pod-log.ts'
 
+/**
+ * The StatefulSet controller sets this label, so a Service that selects by it also finds a pod's successor.
+ */
+export const podNameLabel = 'statefulset.kubernetes.io/pod-name'
+/** The label of the Services of `deploy`, and the key of the taints that keep replicas on their nodes. */
+export const replicaKey = 'skedia.dev/replica'
+
 const pollMs = 500
+/** The report tells unusual lines by comparing them with those before the first fault. */
+const earlierLogsMs = 600_000
+const killedExitCode = 137
 const requestTimeoutMs = 5_000
 const loggedPodsMax = 30
 const eventsMax = 10_000
@@ -30,6 +43,14 @@ interface Tail {
   request?: AbortController | undefined
 }
 
+/** One wait of a container in CrashLoopBackOff. */
+interface BackOff {
+  readonly pod: string
+  /** The container's restarts since it was first seen, or -1 if it was then waiting after a SIGKILL. */
+  readonly restarts: number
+  readonly lastSeenMs: number
+}
+
 export class PodObserver {
   readonly #cluster: ClusterInternals
   readonly #client: ApiClient
@@ -39,6 +60,13 @@ export class PodObserver {
   readonly #states = new Map<string, PodState>()
   readonly #logs = new Map<string, PodLog>()
   readonly #tails = new Map<string, Tail>()
+  /** By UID, the last state of each pod that has had a node. */
+  readonly #placed = new Map<string, Pod>()
+  readonly #firstRestartCounts = new Map<string, number>()
+  readonly #backOffs = new Map<string, BackOff>()
+  /** The namespaces and `podNameLabel`s that the Services of `deploy` select. */
+  #exposed: readonly string[] | undefined
+  #hasListedEvents = false
   /** The Kubernetes Events and the problems that have been recorded. */
   readonly #noted = new Set<string>()
 
@@ -57,10 +85,27 @@ export class PodObserver {
   }
 
   /** A sentence for each pod that was not ready when it was last seen. */
-  get unready(): readonly string[] {
+  unready(names: readonly string[] = [...this.#states.keys()]): readonly string[] {
     return [...this.#states]
+      .filter(([name]) => names.includes(name))
       .filter(([, { isReady, status }]) => !isReady && status !== 'Deleted' && status !== 'Completed')
       .map(([name, state]) => `${name} is ${describePod(state)}`)
+  }
+
+  /** The pods that have had a node during the run. */
+  get pods(): readonly Pod[] {
+    return [...this.#placed.values()]
+  }
+
+  /** Those of `pods` that are replicas of a call of `deploy`. */
+  get deployedPods(): readonly Pod[] {
+    return this.pods.filter(({ metadata: { namespace, labels } }) =>
+      this.#exposed?.includes(`${namespace}/${labels?.[podNameLabel]}`),
+    )
+  }
+
+  get backOffs(): readonly BackOff[] {
+    return [...this.#backOffs.values()]
   }
 
   /** Observes while `work` runs, and catches up once more at its end. */
@@ -99,14 +144,36 @@ export class PodObserver {
           name,
           current.get(name) ?? { type: 'pod', status: 'Deleted', isReady: false, restarts: 0 },
         )
+      for (const pod of items) this.#notePod(pod)
       const reads = items.flatMap((pod) =>
         containersOf(pod).map((container) => this.#tail(pod, container, signal, isFollowed)),
       )
       for (const event of (await this.#client.resource(events).list(options)).items) this.#noteEvent(event)
+      this.#hasListedEvents = true
+      this.#exposed ??= (
+        await this.#client.resource(services).list({ ...options, labelSelector: replicaKey })
+      ).items.map(({ metadata, spec }) => `${metadata.namespace}/${spec?.selector?.[podNameLabel]}`)
       if (!isFollowed) await Promise.all(reads)
     } catch (error) {
       if (!signal.aborted)
         this.#noteProblem('API', 'The API does not respond, so the states of the pods may be old', error)
+    }
+  }
+
+  #notePod(pod: Pod): void {
+    if (pod.spec?.nodeName) this.#placed.set(`${pod.metadata.uid}`, pod)
+    for (const { name, restartCount, state, lastState } of containersOf(pod)) {
+      const key = `${pod.metadata.uid} ${name}`
+      const isWaiting = state?.waiting?.reason === 'CrashLoopBackOff'
+      const awaitsRestart = isWaiting && lastState?.terminated?.exitCode === killedExitCode
+      const first = this.#firstRestartCounts.get(key) ?? restartCount + Number(awaitsRestart)
+      this.#firstRestartCounts.set(key, first)
+      const backOff = {
+        pod: podTarget(pod.metadata),
+        restarts: restartCount - first,
+        lastSeenMs: this.#nowMs(),
+      }
+      if (isWaiting) this.#backOffs.set(`${key} ${restartCount}`, backOff)
     }
   }
 
@@ -126,7 +193,9 @@ export class PodObserver {
       Date.parse(lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? '') - this.#zeroWallMs
     const atMs = Math.min(secondMs + 999, this.#nowMs())
     const text = `Event of ${process}: ${reason}: ${message}`
-    if (atMs >= 0) this.#add({ type: 'note', process, atMs, text, isWarning: type === 'Warning' })
+    const isFromEarlierRun = secondMs < 0 && !this.#hasListedEvents
+    if (atMs >= 0 && !isFromEarlierRun)
+      this.#add({ type: 'note', process, atMs, text, isWarning: type === 'Warning' })
   }
 
   #noteProblem(process: string, problem: string, error?: unknown): void {
@@ -148,11 +217,14 @@ export class PodObserver {
       }
   }
 
-  /** Never rejects. A stream from a node that has lost power stays silent, so a restart replaces it. */
+  /**
+   * Reads a container's log, and never rejects. A log stream from a node that has lost power stays silent, so
+   * the stream is opened again when the container has restarted.
+   */
   async #tail(pod: Pod, container: ContainerStatus, parent: AbortSignal, isFollowed: boolean): Promise<void> {
     const { name, restartCount, containerID } = container
     const [key, target] = [`${pod.metadata.uid} ${name}`, podTarget(pod.metadata)]
-    const tail = this.#tails.get(key) ?? { readMs: this.#zeroWallMs, restarts: 0 }
+    const tail = this.#tails.get(key) ?? { readMs: this.#zeroWallMs - earlierLogsMs, restarts: 0 }
     const hasRestarted = tail.restarts < restartCount
     if (
       this.#cluster.settings.runtime === 'fake' ||
@@ -168,11 +240,12 @@ export class PodObserver {
     this.#tails.set(key, Object.assign(tail, { request, restarts: restartCount }))
     const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}/log?container=${name}`
     const prefix = containersOf(pod).length > 1 ? `${name}: ` : ''
-    const add = (wallMs: number, text: string): void => log.add(wallMs - this.#zeroWallMs, prefix + text)
+    const add = (wallMs: number, text: string): void =>
+      log.add(Math.max(0, wallMs - this.#zeroWallMs), prefix + text)
     await withAnySignal([parent, request.signal], async (signal) => {
       for (const query of [...(hasRestarted ? ['previous=true'] : []), `follow=${isFollowed}`])
         await this.#read(`${path}&${query}`, tail, add, signal).catch((error: unknown) => {
-          // Otherwise, the next poll continues from the last line.
+          // If an earlier request fails, the next poll continues from the last line.
           if (query === 'follow=false')
             this.#noteProblem(target, `The end of the log of ${target} is missing`, error)
         })
@@ -217,6 +290,15 @@ export class PodObserver {
 /** The name of a pod in a schedule of faults. */
 export function podTarget({ namespace, name }: Pick<Pod['metadata'], 'namespace' | 'name'>): string {
   return namespace === 'default' ? `pod/${name}` : `pod/${namespace}/${name}`
+}
+
+export function placeOf({ metadata, spec }: Pod): PlacedPod {
+  const claims = (spec?.volumes ?? []).flatMap((volume) => volume.persistentVolumeClaim?.claimName ?? [])
+  return {
+    name: podTarget(metadata),
+    node: `${spec?.nodeName}`,
+    claims: claims.map((claim) => `pvc/${metadata.namespace}/${claim}`),
+  }
 }
 
 export function stateOf(pod: Pod): PodState {

@@ -1,5 +1,6 @@
 /** Replays a saved run. */
 import { messageOf } from '../../../lib/platform/assert.ts'
+import { judgeApplication } from '../../checkers/application-verdict.ts'
 import { checkHistory, historyCheckers } from '../../checkers/check-history.ts'
 import { checkLinearizable } from '../../checkers/linearizable.ts'
 import { verdictOf } from '../../checkers/verdict.ts'
@@ -53,7 +54,9 @@ function recheck(kept: Run): Replay {
     ? checkLinearizable(kept.history.operations)
     : checkHistory(kept.history, kept.checkOptions)
   const observed = kept.verdict.violations.filter(({ checker }) => !historyCheckers.includes(checker))
-  const verdict = verdictOf([...violations, ...observed], [...new Set([...doubts, ...kept.verdict.doubts])])
+  const verdict = kept.application
+    ? judgeApplication(kept.history, kept.application)
+    : verdictOf([...violations, ...observed], [...new Set([...doubts, ...kept.verdict.doubts])])
   return {
     run: { ...kept, verdict: { ...kept.verdict, ...verdict } },
     note: `the recorded history was checked again; to repeat ${kept.checkOptions.model === 'registers' ? 'it' : 'the faults'}:  ${kept.command}`,

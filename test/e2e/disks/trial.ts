@@ -28,7 +28,10 @@ const writeEveryMs = 2
 const reconnectMs = 500
 const warmUpWrites = 10
 
-export async function startWithDisks(nodes: number, databases: readonly Database[]): Promise<Cluster> {
+export async function startWithDisks(
+  nodes: number,
+  databases: readonly Pick<Database, 'image'>[],
+): Promise<Cluster> {
   const layout = mkdtempSync(`${tmpdir()}/skedia-databases-`)
   try {
     const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })

@@ -1,0 +1,70 @@
+/**
+ * What a recorder has observed of a user's application. It is saved with the run, and decides the verdict.
+ */
+import type { FaultKind } from '../../lib/faults/fault.ts'
+import type { Span } from '../../lib/trace/trace.ts'
+
+/** All times are on the history's clock. Pods are named as in a schedule, such as `pod/db-0`. */
+export interface ApplicationRecord {
+  /** With `test`, Skedia runs one client for each replica. The user of a `recorder` runs any clients. */
+  readonly driver: 'test' | 'recorder'
+  readonly hasRealPods: boolean
+  /** Whether the calls are checked by a model. The run then needs no writes for the check of lost writes. */
+  readonly hasModel: boolean
+  readonly replicas: readonly string[]
+  readonly attempts: readonly Attempt[]
+  /** The longest time that a working client needs between two acknowledgements. */
+  readonly silenceMsMax: number
+  readonly scheduledFaultCount: number
+  /** The scheduled faults that were injected. */
+  readonly faults: readonly InjectedFault[]
+  /** Empty unless the cluster gives disks to claims. */
+  readonly volumes: readonly VolumeUse[]
+  /** A sentence for each replica that was not ready at the end. */
+  readonly unready: readonly string[]
+  /**
+   * Set if the last wait for the application has failed. `isMistake` blames the code of the user's client.
+   */
+  readonly failure?:
+    | { readonly atMs: number; readonly message: string; readonly isMistake: boolean }
+    | undefined
+  /** Set if the replicas still differed at the timeout. See `Violation.lacking`. */
+  readonly lacking?: Readonly<Record<string, readonly number[]>> | undefined
+  /** A mistake of the user's client that makes the history untrue. */
+  readonly mistake?: string | undefined
+  /** Whether a write was acknowledged while work that it had started was still running. */
+  readonly hasUnawaitedWork: boolean
+  /** Why the run did not reach its end. */
+  readonly interruptions: readonly string[]
+}
+
+/** A write, or an operation of the user's model. While it is pending, it is `unknown` and has no error. */
+export interface Attempt {
+  readonly client: string
+  readonly isWrite: boolean
+  readonly callMs: number
+  readonly returnMs: number
+  readonly outcome: 'acknowledged' | 'failed' | 'unknown'
+  readonly error?: string | undefined
+  /** Whether the application has responded, if only with a refusal. */
+  readonly hasResponse: boolean
+}
+
+export interface InjectedFault extends Span {
+  readonly kind: FaultKind
+  /** When its injection began, which can be well before it was seen to take effect at `startMs`. */
+  readonly dueMs: number
+  readonly durationMs: number
+  /** The replicas that it has touched. If the application may be Skedia's own API, its targets. */
+  readonly touched: readonly string[]
+}
+
+/** A volume of a replica, shortly before the first fault. */
+export interface VolumeUse {
+  readonly replica: string
+  readonly name: string
+  /** Only a disk loses its unsynced data in a power cut. */
+  readonly isDisk: boolean
+  /** Whether a file in it has changed since the run began. Assumed for volumes that are not examined. */
+  readonly isWritten: boolean
+}

@@ -1,0 +1,75 @@
+/** Which pods an injected fault has touched. Pure. */
+import { type ParsedFault, parseFault, targetsIn } from '../../../lib/faults/active/active-fault.ts'
+import {
+  type FaultTarget,
+  isOnNode,
+  type Layout,
+  parseTarget,
+} from '../../../lib/faults/active/fault-target.ts'
+import { type Groups, sidesOf } from '../../../lib/faults/active/partition.ts'
+import { type Injection, roles } from '../../../lib/faults/fault.ts'
+import { FaultRefused } from '../../../lib/faults/refusal.ts'
+
+export interface PlacedPod {
+  /** As in a schedule, such as `pod/db-0`. */
+  readonly name: string
+  readonly node: string
+  /** As in a schedule, such as `pvc/default/data-db-0`. */
+  readonly claims: readonly string[]
+}
+
+/** The names of those `pods` that the fault has hit. A fault of only a kubelet leaves its pods running. */
+export function podsTouchedBy(
+  injection: Injection,
+  pods: readonly PlacedPod[],
+  layout: Layout,
+): readonly string[] {
+  const touched = parsedFaultsOf(injection, layout).flatMap((fault) =>
+    fault.kind === 'partition'
+      ? separatedPods(fault.groups, pods, layout)
+      : pods.filter((pod) => targetsIn(fault).some((target) => covers(target, pod))),
+  )
+  return [...new Set(touched.map(({ name }) => name))]
+}
+
+/** Whether the fault was aimed at the control plane itself, and not at a machine that also has a node. */
+export function hitsControlPlane(injection: Injection, layout: Layout): boolean {
+  return parsedFaultsOf(injection, layout)
+    .flatMap(targetsIn)
+    .some(({ kind, name }) => kind === 'api' || (kind === 'process' && !isOnNode(name)))
+}
+
+/** An injection does not say whom the roles in the groups of a split stood for, so they are left out. */
+function parsedFaultsOf({ fault, targets }: Injection, layout: Layout): readonly ParsedFault[] {
+  const named = (group: readonly string[]) => group.filter((name) => !roles.includes(name))
+  const resolved =
+    fault.kind === 'split' ? { ...fault, with: named(fault.with), from: named(fault.from) } : fault
+  return targets.flatMap((target) => {
+    try {
+      return parseFault(layout, { ...resolved, target })
+    } catch (error) {
+      if (error instanceof FaultRefused) return []
+      throw error
+    }
+  })
+}
+
+/**
+ * A partition does not cut off the clients. It therefore touches a pod only if the other side has another of
+ * the `pods`, or a pod or `api` that the partition names.
+ */
+function separatedPods(groups: Groups, pods: readonly PlacedPod[], layout: Layout): readonly PlacedPod[] {
+  const sides = sidesOf(layout, groups)
+  const sideOf = ({ name, node }: PlacedPod): number | undefined =>
+    sides.pods[parseTarget(name).name] ?? sides.processes[node] ?? sides.otherPods
+  const isPeer = ({ kind }: FaultTarget): boolean => kind === 'pod' || kind === 'api'
+  const occupied = [...pods.map(sideOf), ...groups.flatMap((group, side) => (group.some(isPeer) ? side : []))]
+  return pods.filter((pod) => {
+    const own = sideOf(pod)
+    return own !== undefined && occupied.some((side) => side !== undefined && side !== own)
+  })
+}
+
+function covers(target: FaultTarget, { name, node, claims }: PlacedPod): boolean {
+  return 'node' in target ? target.node === node : [parseTarget(name).name, ...claims].includes(target.name)
+}

@@ -1,0 +1,323 @@
+/** The pods of an application. Each replica keeps its address and its node when its pod is replaced. */
+import { readManifests } from '../../../cluster/library/manifests.ts'
+import type { Cluster, Manifest } from '../../../cluster/library/types.ts'
+import { replicaSets } from '../../../lib/api/apps/replica-set.ts'
+import { statefulSets } from '../../../lib/api/apps/stateful-set.ts'
+import { nodes } from '../../../lib/api/core/node.ts'
+import { persistentVolumeClaims } from '../../../lib/api/core/persistent-volume-claim.ts'
+import { isPodActive, isPodReady } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import { services } from '../../../lib/api/core/service.ts'
+import { controllerOf } from '../../../lib/api/meta/owner.ts'
+import type { Pod } from '../../../lib/api/types.ts'
+import { parseTarget } from '../../../lib/faults/active/fault-target.ts'
+import { Semaphore } from '../../../lib/platform/async/semaphore.ts'
+import { describePod } from '../../../lib/trace/pod-sentences.ts'
+import { byName } from '../../../lib/trace/wording.ts'
+import { podNameLabel, podTarget, replicaKey, stateOf } from './pod-observer.ts'
+import { until, untilClientWorks } from './waiting.ts'
+
+export interface DeployOptions {
+  /** A label selector for the replicas, such as `app=db`. */
+  readonly selector: string
+  /** Omit them for an application that you have installed yourself, for example with Helm. */
+  readonly manifests?: readonly Manifest[]
+  /** Of the replicas. Default `default`. */
+  readonly namespace?: string
+  /**
+   * Prepares each new set of ready pods, for example with a table. It is repeated while it throws. With it,
+   * every test begins with new pods and claims, also if you have installed the application yourself.
+   */
+  readonly setup?: (replicas: readonly Replica[]) => unknown
+}
+
+/** A pod. Its addresses work from the host, also while it is unready or partitioned, and after a restart. */
+export interface Replica {
+  readonly name: string
+  /** `127.0.0.1:port` */
+  readonly address: string
+  /** The port on 127.0.0.1 that leads to the pod's first `containerPort`. */
+  readonly port: number
+  /** The same for each `containerPort`, by its number and by its name. */
+  readonly ports: Readonly<Record<string, number>>
+}
+
+type Deployment = DeployOptions & Required<Omit<DeployOptions, 'setup'>> & { readonly cluster: Cluster }
+
+/** The place of one replica, which successive pods take. Each of them has `label` as its `podNameLabel`. */
+interface Slot {
+  readonly label: string
+  readonly node: string
+  readonly addresses: Omit<Replica, 'name'>
+  /** The names of all its pods, as `parseTarget` spells them. */
+  readonly targets: Set<string>
+  pod: Pod
+}
+
+/**
+ * Applications that share a cluster also share the taints of its nodes, so they replace their pods in turn.
+ */
+const turns = new WeakMap<Cluster, Semaphore>()
+
+export class Replicas {
+  /** The nodes of the replicas, as the targets of faults. */
+  readonly nodes: readonly string[]
+  /**
+   * Whether `renew` discards the data. Otherwise, the user may have prepared it in a way that nothing
+   * repeats.
+   */
+  readonly renewsData: boolean
+  readonly #deployment: Deployment
+  readonly #slots: readonly Slot[]
+
+  /** Resolves when all replicas are ready and set up. @throws Error that says why they are not */
+  static async deploy(deployment: Deployment): Promise<Replicas> {
+    const { cluster, manifests, selector } = deployment
+    await cluster.apply(...manifests)
+    const found = await until(cluster, `the pods of ${selector}`, async () =>
+      requireReady(deployment, await activePods(deployment)),
+    )
+    const slots = found.map(async (pod) => ({
+      label: pod.metadata.labels?.[podNameLabel] ?? `${pod.metadata.name}`,
+      node: `${pod.spec?.nodeName}`,
+      addresses: await expose(deployment, pod),
+      targets: new Set<string>(),
+      pod,
+    }))
+    const replicas = new Replicas(deployment, await Promise.all(slots))
+    await replicas.#findPods()
+    await replicas.#setUp()
+    return replicas
+  }
+
+  private constructor(deployment: Deployment, slots: readonly Slot[]) {
+    this.#deployment = deployment
+    this.#slots = slots
+    this.nodes = [...new Set(slots.map(({ node }) => `node/${node}`))].sort(byName)
+    this.renewsData =
+      deployment.setup !== undefined ||
+      slots.every(({ pod }) => this.#isInManifests(statefulSets.kind, controllerOf(pod)?.name))
+  }
+
+  get current(): readonly Replica[] {
+    return this.#slots.map(({ pod, addresses }) => ({ name: `${pod.metadata.name}`, ...addresses }))
+  }
+
+  get targets(): readonly string[] {
+    return this.#slots.map(({ pod }) => podTarget(pod.metadata))
+  }
+
+  /**
+   * The successor of a Deployment's pod has another name. A target that is no replica is returned as it is.
+   */
+  currentTarget(target: string): string {
+    const { name } = parseTarget(target)
+    const slot = this.#slots.find(({ targets }) => targets.has(name))
+    return slot ? podTarget(slot.pod.metadata) : target
+  }
+
+  /** @throws Error unless all the replicas that their owners want are ready */
+  async requireReady(): Promise<void> {
+    await requireReady(this.#deployment, await this.#findPods())
+  }
+
+  /**
+   * A test must not inherit the roles, the damage or the kubelet's back-off that an earlier test has left.
+   */
+  async renew(): Promise<void> {
+    const { cluster } = this.#deployment
+    const turn = turns.get(cluster) ?? new Semaphore(1)
+    turns.set(cluster, turn)
+    await turn.run(() => this.#renew())
+  }
+
+  async #renew(): Promise<void> {
+    await until(this.#deployment.cluster, 'the API', () => this.#findPods())
+    const replaceable = this.#slots.filter(
+      ({ pod }) =>
+        controllerOf(pod) ?? (this.renewsData && this.#isInManifests(pods.kind, pod.metadata.name)),
+    )
+    if (this.renewsData) {
+      if (replaceable.length > 0) await this.#replace(replaceable).then(() => this.#setUp())
+      return
+    }
+    // One at a time, as in a rolling update, so that the application keeps what it has only in memory.
+    for (const slot of replaceable) {
+      const { volumes = [], nodeName } = slot.pod.spec ?? {}
+      const wouldLoseData =
+        volumes.some((one) => one.emptyDir) && !volumes.some((one) => one.persistentVolumeClaim)
+      const hasChanged = stateOf(slot.pod).restarts > 0 || nodeName !== slot.node
+      if (hasChanged && !wouldLoseData) await this.#replace([slot])
+    }
+  }
+
+  async #setUp(): Promise<void> {
+    const { cluster, setup } = this.#deployment
+    if (setup) await untilClientWorks(cluster, 'the setup', async () => [await setup(this.current)])
+  }
+
+  /**
+   * Meanwhile, each node has a taint of its own, and a new pod is given the toleration for its replica's
+   * node. It gets that only once the old pods are gone, because it could otherwise copy their data.
+   */
+  async #replace(slots: readonly Slot[]): Promise<void> {
+    const { cluster, manifests, namespace, selector } = this.#deployment
+    const claims = this.renewsData ? slots.flatMap(({ pod }) => this.#ownClaimsOf(pod)) : []
+    const podClient = cluster.client.resource(pods, namespace)
+    const claimClient = cluster.client.resource(persistentVolumeClaims, namespace)
+    const oldClaims = (await claimClient.list()).items.filter(({ metadata }) =>
+      claims.includes(`${metadata.name}`),
+    )
+    const oldUids = [...oldClaims, ...slots.map(({ pod }) => pod)].map(({ metadata }) => metadata.uid)
+    try {
+      await until(cluster, 'the taints of the nodes', () => setTaints(cluster, true))
+      await until(cluster, 'the deletion of the previous pods and claims', async () => {
+        let leftCount = 0
+        for (const client of [claimClient, podClient])
+          for (const { metadata } of (await client.list()).items) {
+            if (!oldUids.includes(metadata.uid)) continue
+            leftCount += 1
+            await client.delete(`${metadata.name}`, {
+              gracePeriodSeconds: 1,
+              preconditions: { uid: metadata.uid },
+            })
+          }
+        return leftCount === 0
+      })
+      if (this.renewsData) await cluster.apply(...manifests)
+      await until(cluster, `the new pods of ${selector}`, async () => {
+        const found = await this.#findPods()
+        for (const pod of found) await this.#admit(pod)
+        // The other replicas may be unready until their own turn.
+        if (
+          this.renewsData ||
+          slots.some(({ pod }) => oldUids.includes(pod.metadata.uid) || !isPodReady(pod))
+        )
+          await requireReady(this.#deployment, found)
+        return true
+      })
+    } finally {
+      await until(cluster, 'the removal of the taints', () => setTaints(cluster, false))
+    }
+  }
+
+  async #admit({ metadata, spec: { nodeName, tolerations = [] } = { containers: [] } }: Pod): Promise<void> {
+    if (nodeName || tolerations.some(({ key }) => key === replicaKey)) return
+    const { cluster, namespace } = this.#deployment
+    const value = this.#slots.find(({ pod }) => pod.metadata.uid === metadata.uid)?.node
+    const toleration = { key: replicaKey, ...(value ? { value } : { operator: 'Exists' }) }
+    const patch = { spec: { tolerations: [...tolerations, toleration] } }
+    await cluster.client.resource(pods, namespace).patch(`${metadata.name}`, patch, { type: 'merge' })
+  }
+
+  /** Puts each pod into its slot, or into a free one. @returns the active pods */
+  async #findPods(): Promise<readonly Pod[]> {
+    const { cluster, namespace } = this.#deployment
+    const found = await activePods(this.#deployment)
+    const unlabelled = found.filter(({ metadata }) => !metadata.labels?.[podNameLabel])
+    for (const slot of this.#slots) {
+      const labelled = found.find(({ metadata }) => metadata.labels?.[podNameLabel] === slot.label)
+      const pod = labelled ?? unlabelled.shift()
+      if (pod === undefined) continue
+      const patch = { metadata: { labels: { [podNameLabel]: slot.label } } }
+      if (!labelled)
+        await cluster.client.resource(pods, namespace).patch(`${pod.metadata.name}`, patch, { type: 'merge' })
+      slot.pod = pod
+      slot.targets.add(parseTarget(podTarget(pod.metadata)).name)
+    }
+    return found
+  }
+
+  /** The claims that something creates again. The volume of a claim template has the template's name. */
+  #ownClaimsOf({ metadata, spec }: Pod): readonly string[] {
+    return (spec?.volumes ?? []).flatMap(({ name, persistentVolumeClaim: { claimName } = {} }) => {
+      const isListed = this.#deployment.setup && this.#isInManifests(persistentVolumeClaims.kind, claimName)
+      return claimName && (isListed || claimName === `${name}-${metadata.name}`) ? claimName : []
+    })
+  }
+
+  #isInManifests(kind: string, name: string | undefined): boolean {
+    return readManifests(this.#deployment.manifests).some(
+      (one) => one.kind === kind && one.metadata.name === name,
+    )
+  }
+}
+
+async function setTaints({ client }: Cluster, isTainted: boolean): Promise<true> {
+  for (const { metadata, spec } of (await client.resource(nodes).list()).items) {
+    const { name = '', resourceVersion } = metadata
+    const others = (spec?.taints ?? []).filter(({ key }) => key !== replicaKey)
+    const taints = isTainted ? [...others, { key: replicaKey, value: name, effect: 'NoSchedule' }] : others
+    if (taints.length === (spec?.taints ?? []).length) continue
+    await client
+      .resource(nodes)
+      .patch(name, { metadata: { resourceVersion }, spec: { taints } }, { type: 'merge' })
+  }
+  return true
+}
+
+async function activePods({ cluster, namespace, selector }: Deployment): Promise<readonly Pod[]> {
+  const { items } = await cluster.client.resource(pods, namespace).list({ labelSelector: selector })
+  return items.filter(isPodActive).sort((a, b) => byName(`${a.metadata.name}`, `${b.metadata.name}`))
+}
+
+/** @returns `found`. @throws Error unless those are all the pods that their owners want, and are ready */
+async function requireReady(
+  { cluster: { client }, namespace, selector }: Deployment,
+  found: readonly Pod[],
+): Promise<readonly Pod[]> {
+  if (found.length === 0) throw new Error(`no pod in the namespace ${namespace} matches ${selector}`)
+  const unready = found.filter((pod) => !isPodReady(pod))
+  if (unready.length > 0)
+    throw new Error(
+      unready.map((pod) => `${podTarget(pod.metadata)} is ${describePod(stateOf(pod))}`).join('; '),
+    )
+  const owners = [
+    ...(await client.resource(statefulSets, namespace).list()).items,
+    ...(await client.resource(replicaSets, namespace).list()).items,
+  ]
+  for (const { kind, metadata, spec } of owners) {
+    const { length } = found.filter((pod) => controllerOf(pod)?.uid === metadata.uid)
+    if (length > 0 && length < (spec?.replicas ?? 1))
+      throw new Error(
+        `${selector} matches ${length} of the ${spec?.replicas} pods of ${kind} ${metadata.name}`,
+      )
+  }
+  return found
+}
+
+/** Gives the pod and its successors a Service with node ports. */
+async function expose(
+  { cluster, namespace }: Deployment,
+  { metadata: { name = '', labels }, spec }: Pod,
+): Promise<Omit<Replica, 'name'>> {
+  const declared = (spec?.containers ?? [])
+    .flatMap(({ ports = [] }) => ports)
+    .filter(({ protocol }) => protocol === 'TCP')
+  const [first] = declared
+  if (first === undefined) throw new Error(`cannot reach the pod ${name}: declare a TCP containerPort in it`)
+  const label = labels?.[podNameLabel] ?? name
+  const selector = { [podNameLabel]: label }
+  const serviceName = `skedia-${label.slice(-56).replaceAll('.', '-')}`
+  const metadata = { namespace, name: serviceName, labels: { [replicaKey]: '' } }
+  const numbers = [...new Set(declared.map(({ containerPort }) => containerPort))]
+  await cluster.apply({
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata,
+    spec: {
+      type: 'NodePort',
+      selector,
+      publishNotReadyAddresses: true,
+      ports: numbers.map((port) => ({ name: `port-${port}`, port })),
+    },
+  })
+  const service = await cluster.client.resource(services, namespace).get(metadata.name)
+  const nodePortOf = (number: number): number =>
+    Number(service.spec?.ports?.find(({ port }) => port === number)?.nodePort)
+  const ports = declared.flatMap(({ containerPort, name = containerPort }) =>
+    [containerPort, name].map((key) => [key, nodePortOf(containerPort)]),
+  )
+  const port = nodePortOf(first.containerPort)
+  return { address: `127.0.0.1:${port}`, port, ports: Object.fromEntries(ports) }
+}

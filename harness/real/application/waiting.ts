@@ -1,0 +1,35 @@
+/** Waits for an application. */
+import type { Cluster } from '../../../cluster/library/types.ts'
+import { ClientMistake, isProgramError } from './client-results.ts'
+
+const retryMs = 250
+/** A starting application can make a correct client fail as a wrong one does, but not for long. */
+const patienceMs = 5_000
+
+/**
+ * `waitFor` at a pace that leaves a starting application some CPU time. It does not sleep within the probe,
+ * which would then write or read after the wait has timed out.
+ */
+export function until<T>(cluster: Cluster, what: string, probe: () => Promise<T>, signal?: AbortSignal) {
+  let dueMs = -Infinity
+  const postpone = (): void => void (dueMs = cluster.nowMs() + retryMs)
+  const paced = async () => (cluster.nowMs() < dueMs ? undefined : probe().finally(postpone))
+  return cluster.waitFor(what, paced, { signal })
+}
+
+/**
+ * Like `until`, for the user's code while no fault is active. It gives up early if that code is at fault.
+ * @throws ClientMistake
+ */
+export function untilClientWorks<T>(cluster: Cluster, what: string, probe: () => Promise<T>) {
+  const hopeless = new AbortController()
+  let failingSinceMs = Infinity
+  const classify = (error: unknown): never => {
+    const cause: unknown = isProgramError(error) ? error : Object(error).cause
+    failingSinceMs = isProgramError(cause) ? Math.min(failingSinceMs, cluster.nowMs()) : Infinity
+    if (cause instanceof ClientMistake || cluster.nowMs() - failingSinceMs >= patienceMs)
+      hopeless.abort(new ClientMistake(Object(error).message))
+    throw error
+  }
+  return until(cluster, what, () => probe().catch(classify), hopeless.signal)
+}
