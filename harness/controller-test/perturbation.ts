@@ -204,7 +204,9 @@ export function divide(batch: readonly Perturbation[], count: number): readonly 
   return [...new Set(batch.map(partOf))].map((part) => batch.filter((one) => partOf(one) === part))
 }
 
-/** Only the view of custom resources is old. Such a run is judged by its deletions, and has no other fault. */
+/**
+ * Only the view of custom resources is old. Such a run is judged by its deletions, and has no other fault.
+ */
 export function showsOldSpec(one: Perturbation): boolean {
   return one.kind === 'stale' && one.isCustomOnly
 }
