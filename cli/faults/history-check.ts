@@ -19,6 +19,7 @@ import {
 } from '../../harness/report/index.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import { FilesError } from '../../lib/platform/files.ts'
+import { collectGarbage } from '../../lib/platform/node/collect-garbage.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
@@ -36,6 +37,8 @@ export interface HistoryFlags {
 
 /** A workload shows itself in its first records. */
 const sampleMax = 1000
+/** From this many operations on, the file's text is worth freeing before the check. */
+const largeHistoryMin = 200_000
 
 export async function checkHistoryFile(shell: Shell, given: string, flags: HistoryFlags): Promise<number> {
   const path = historyPathOf(createNodeFiles(), given)
@@ -46,6 +49,7 @@ export async function checkHistoryFile(shell: Shell, given: string, flags: Histo
   let file: HistoryFile | undefined
   try {
     file = loadHistory(path, { keys: flags.keys, onRecord })
+    if (file.operations.length > largeHistoryMin) collectGarbage()
     return await checkFile(shell, path, file, flags)
   } catch (cause) {
     if (!(cause instanceof RangeError || cause instanceof FilesError || cause instanceof CliError))

@@ -2,7 +2,7 @@
 import { trusted } from '../../lib/api/meta/json.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
-import { callOf, type ModelOperation, nameOf } from '../history/model-operation.ts'
+import { callOf, isAbsent, type ModelOperation, nameOf } from '../history/model-operation.ts'
 import { asTransaction, parseRegisterOperation, type RegisterHistory } from '../history/register-history.ts'
 import type { Run } from './run.ts'
 import { checkAgainstModel, isFromCatalog, type ModelVerdict, shown, verdictOfModel } from './check-model.ts'
@@ -30,7 +30,7 @@ export function runOfHistory(history: UserHistory, options: HistoryOptions = {})
     ...run,
     history: { ...run.history, operations: transactions },
     ...(model && {
-      calls: operations.map((each) => ({ ...callOf(each), isWrite: isWriteOf(each.input, model) })),
+      calls: operations.map((each) => ({ ...callOf(each), isWrite: isWriteOf(each, model) })),
     }),
     ...(found.result === 'violated' && { linearization: found.linearization }),
     verdict: verdictOfModel(found, operations),
@@ -52,8 +52,11 @@ export function blankRun(model: 'own' | 'registers'): Run {
 }
 
 /** Undefined if the model does not say. */
-export function isWriteOf(input: unknown, model: AnyModel): boolean | undefined {
-  return model.isReadOnly && !model.isReadOnly(input, undefined)
+export function isWriteOf(
+  { input, output, returnMs }: Operations[number],
+  model: AnyModel,
+): boolean | undefined {
+  return model.isReadOnly && !model.isReadOnly(input, isAbsent(returnMs) ? undefined : output)
 }
 
 /** Much cheaper than a run, because it describes only the operations that it names. @throws RangeError */

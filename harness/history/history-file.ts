@@ -150,7 +150,11 @@ function operationOf(
   // Without a key, both forms must mean the same register.
   const operation = trusted<ModelOperation<unknown, unknown>>(
     form === 'register'
-      ? Object.assign(parseRegisterOperation(trusted(fields), id), { key: fields['key'] })
+      ? Object.assign(
+          parseRegisterOperation(trusted(fields), id),
+          { key: fields['key'] },
+          'index' in fields && { index: fields['index'] },
+        )
       : fields,
   )
   const problem = problemOfOperation(operation)

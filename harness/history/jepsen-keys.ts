@@ -88,6 +88,6 @@ export function unwrap(invocation: Keyed): void {
   if (Array.isArray(result) && valueKey(result[0]) === valueKey(wrapped[0])) invocation.result = inner(result)
   else if (isCollection(result) || (result !== undefined && readFunctions.has(f) && !isBareKey))
     throw new RangeError(
-      `line ${line}: the completion of this invocation lacks its key: ${shortText(result)}`,
+      `line ${line}: the completion of this invocation lacks its key; if the values have no keys, pass --keys none: ${shortText(result)}`,
     )
 }

@@ -27,7 +27,7 @@ export function notesOnFile(file: HistoryFile, name: string, model: AnyModel): s
   const keys = new Set<unknown>()
   for (const list of [operations, failed]) for (const { key } of list) keys.add(String(key ?? ''))
   const builtIn = isFromCatalog(model) ? model : undefined
-  const initial = shortText(builtIn && 'initial' in builtIn ? builtIn.initial : model.init())
+  const initial = builtIn && shortText('initial' in builtIn ? builtIn.initial : builtIn.init())
   const restated = operations.filter(
     ({ input, restatedInput }) =>
       builtIn && restatedInput && Object(restatedInput).type === Object(input).type,
@@ -36,7 +36,7 @@ export function notesOnFile(file: HistoryFile, name: string, model: AnyModel): s
   return [
     `The file has ${format}: ${ok} ok, ${failed.length} failed and ${unknown} unknown${actions}.`,
     `It has ${keySource === 'none' ? 'no keys' : counted(keys.size, 'key')}, ${keySourceTexts[keySource]}.`,
-    `The model is ${name}, with the initial value ${initial}. ${builtIn?.remark ?? ''}`.trimEnd(),
+    `The model is ${name}${builtIn ? `, with the initial value ${initial}` : ''}. ${builtIn?.remark ?? ''}`.trimEnd(),
     restated[0] &&
       `As in Jepsen, a completion's value replaces that of its invocation. They differ in ${counted(restated.length, 'write')}, first in ${linesOf(restated[0])}.`,
     unusedFields.size > 0 && `These fields are ignored: ${[...unusedFields.keys()].join(', ')}.`,
@@ -103,7 +103,7 @@ function idsToShow(all: readonly Operation[], conflict: readonly number[]): numb
     const distanceMs = Math.abs(callMs - fromMs)
     ranks[id] = blamed && key === blamed.key ? -1 / (1 + distanceMs) : distanceMs
   })
-  const rankLimit = ranks.toSorted()[countMax] ?? Infinity
+  const rankLimit = ranks.toSorted()[countMax - conflict.length] ?? Infinity
   const ids = new Set(conflict)
   ranks.forEach((rank, id) => {
     if (rank < rankLimit || (rank === rankLimit && ids.size < countMax)) ids.add(id)
@@ -120,7 +120,7 @@ function callOf(operation: Operation, id: number, hasFailed: boolean, model: Any
   const hasType = typeof type === 'string'
   const request = hasType ? [type, ...Object.values(fields).map(shortText)].join(' ') : shortText(input)
   // The model has not accepted the input of a failed operation.
-  const isWrite = hasFailed ? undefined : isWriteOf(input, model)
+  const isWrite = hasFailed ? undefined : isWriteOf({ ...operation, input }, model)
   const isEcho = output === undefined || (isWrite && shortText(output) === shortText(fields.value))
   const response = outcome !== 'ok' || isEcho ? outcome : shortText(output)
   return {
