@@ -68,10 +68,10 @@ async function runReplay(shell: Shell, path: string, flags: ReplayFlags): Promis
     return exitCode
   } catch (cause) {
     if (!(cause instanceof RunDirectoryError)) throw cause
-    const isFile =
-      codeOf(cause.cause) === 'ENOTDIR'
-        ? files.exists(path)
-        : !files.exists(`${path}/operations.jsonl`) && historyPathOf(files, path) !== path
+    const history = historyPathOf(files, path)
+    // A run of Skedia has a history.edn too.
+    const isForeignRun = history !== path && !files.exists(history.replace(/[^/]*$/, 'operations.jsonl'))
+    const isFile = isForeignRun || (codeOf(cause.cause) === 'ENOTDIR' && files.exists(path))
     const fixes = isFile
       ? [
           {
