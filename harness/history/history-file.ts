@@ -42,8 +42,7 @@ export function readHistoryFile(
 ): ModelOperation<unknown, unknown>[] {
   const { operations, ambiguity } = loadHistory(historyPathOf(files, path), options)
   // The caller's own model may understand these values.
-  if (ambiguity)
-    warn(`readHistory: ${ambiguity}; the values were left as they are, unless you set the option keys`)
+  if (ambiguity) warn(`readHistory: ${ambiguity}; the values were left as they are`)
   return operations
 }
 
