@@ -1,6 +1,7 @@
 /**
  * Checks a user's history against a model. Each key goes to the model's own procedure, and to the search if
- * the procedure does not decide the key. An order is verified before it counts, and a violation is reduced to a conflict.
+ * the procedure does not decide the key. An order is verified before it counts, and a violation is reduced to
+ * a conflict.
  */
 import { AssertionFailed, assert, defined, messageOf } from '../../lib/platform/assert.ts'
 import {
@@ -36,7 +37,10 @@ export type ShownVerdict =
 
 type History = readonly ModelOperation<unknown, unknown>[]
 
-/** What a model's procedure costs for each operation. A procedure takes O(n log n) time, and cannot be interrupted. */
+/**
+ * What a model's procedure costs for each operation. A procedure takes O(n log n) time, and cannot be
+ * interrupted.
+ */
 const decisionCost = { steps: 20, bytes: 200 }
 /** Smaller groups are decided in their first turn. */
 const largeGroupMin = 500

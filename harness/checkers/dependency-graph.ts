@@ -33,7 +33,9 @@ export function addRealTime<V, Operation extends V & Interval>(
   }
 }
 
-/** A topological order, or else the shortest cycle through some vertex, in linear time and without recursion. */
+/**
+ * A topological order, or else the shortest cycle through some vertex, in linear time and without recursion.
+ */
 export function sortOrFindCycle<V>(
   graph: Graph<V>,
 ):

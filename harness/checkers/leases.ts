@@ -1,7 +1,7 @@
 /**
  * Checks that a lease lasts for its TTL unless it is revoked, that its keys are deleted in one revision, and
- * that it never reappears. Expiry is a liveness property: the workload waits for expiry and otherwise records a
- * stall.
+ * that it never reappears. Expiry is a liveness property: the workload waits for expiry and otherwise records
+ * a stall.
  */
 import { branchOf, type History, hasWritten, isOk, type Operation } from '../history/history.ts'
 import { addTo } from './sorted.ts'

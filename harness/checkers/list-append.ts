@@ -1,6 +1,6 @@
 /**
- * Finds dependency cycles among the store's transactions on append-only lists. A list reveals the order of its appends,
- * so the values alone determine the dependencies. Revisions and watches are not used.
+ * Finds dependency cycles among the store's transactions on append-only lists. A list reveals the order of
+ * its appends, so the values alone determine the dependencies. Revisions and watches are not used.
  *
  * Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", VLDB
  * 2020.

@@ -60,8 +60,8 @@ export function partitionsOf(operations: readonly Operation[]): readonly Partiti
 
 /**
  * The complete lists that cover the keys of several leases. The end of each lease is a choice for the search,
- * so one group with all of them would take exponential time. Every group checks its share of such a list; only `witness.ts` checks that
- * the shares are of one moment.
+ * so one group with all of them would take exponential time. Every group checks its share of such a list;
+ * only `witness.ts` checks that the shares are of one moment.
  */
 function listsOfLeases(operations: readonly Transacted[]): readonly Transacted[] {
   const leased = operations.flatMap(putsOf).filter(({ lease }) => lease !== undefined)

@@ -4,7 +4,8 @@
  *
  * A window is a few completed operations that return one after another. Its search begins in an unknown
  * state, and every other operation that could take effect during the window counts as pending. Any valid
- * order of the history therefore contains a valid order of each window, and a window without one refutes the history.
+ * order of the history therefore contains a valid order of each window, and a window without one refutes the
+ * history.
  */
 import { defined } from '../../lib/platform/assert.ts'
 import { byCall, isCompleted, isPending } from '../history/model-operation.ts'

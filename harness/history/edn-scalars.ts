@@ -1,4 +1,6 @@
-/** Converts the numbers and tagged strings of EDN, so that values are equal only if their texts mean the same. */
+/**
+ * Converts the numbers and tagged strings of EDN, so that values are equal only if their texts mean the same.
+ */
 
 /**
  * A number if that loses nothing. Otherwise an integer is a bigint, and a decimal or a ratio is text.

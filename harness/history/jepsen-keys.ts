@@ -1,6 +1,6 @@
 /**
- * Decides where the operations of a Jepsen history have their keys. `jepsen.independent` wraps each value in a
- * pair of [key value], but a value may also be a pair by itself. The wrong reading gives a wrong verdict,
+ * Decides where the operations of a Jepsen history have their keys. `jepsen.independent` wraps each value in
+ * a pair of [key value], but a value may also be a pair by itself. The wrong reading gives a wrong verdict,
  * so a file that allows both is reported as ambiguous.
  */
 import { isAbsent, shortText } from './model-operation.ts'

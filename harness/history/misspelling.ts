@@ -28,7 +28,10 @@ export function misspellingIn(fields: readonly string[]): (operation: object) =>
   }
 }
 
-/** Apart from case and separators, the two names differ by one letter or by two swapped ones, or mean the same. */
+/**
+ * Apart from case and separators, the two names differ by one letter or by two swapped ones, or mean the
+ * same.
+ */
 function resembles(name: string, field: string): boolean {
   const [found, wanted] = [name.toLowerCase().replace(/[-_ ]/g, ''), field.toLowerCase()]
   let at = 0

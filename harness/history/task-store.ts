@@ -1,4 +1,6 @@
-/** The store's client for a user's task. The client takes strings, and records each request for the report. */
+/**
+ * The store's client for a user's task. The client takes strings, and records each request for the report.
+ */
 import { trusted } from '../../lib/api/meta/json.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'

@@ -1,4 +1,6 @@
-/** Turns the check of a history file into a run, in the file's own terms: its indexes, lines and processes. */
+/**
+ * Turns the check of a history file into a run, in the file's own terms: its indexes, lines and processes.
+ */
 import { defined } from '../../lib/platform/assert.ts'
 import type { Call } from '../../lib/trace/trace.ts'
 import { counted } from '../../lib/trace/wording.ts'
@@ -17,7 +19,7 @@ const callsMax = { violated: 100_000, otherwise: 20_000 }
 const keySourceTexts = {
   pairs: 'from the [key value] pairs',
   field: 'from the field key',
-  none: 'so all operations act on one object',
+  none: 'so all operations are checked together',
 }
 
 /** How the file and the model were understood, as sentences. */
@@ -35,7 +37,7 @@ export function notesOnFile(file: HistoryFile, name: string, model: AnyModel): s
   const actions = nemesis.length > 0 ? `, and ${counted(nemesis.length, 'action')} of the nemesis` : ''
   return [
     `The file has ${format}: ${ok} ok, ${failed.length} failed and ${unknown} unknown${actions}.`,
-    `It has ${keySource === 'none' ? 'no keys' : counted(keys.size, 'key')}, ${keySourceTexts[keySource]}.`,
+    `It has ${keySource === 'none' ? 'no independent keys' : counted(keys.size, 'key')}, ${keySourceTexts[keySource]}.`,
     `The model is ${name}${builtIn ? `, with the initial value ${initial}` : ''}. ${builtIn?.remark ?? ''}`.trimEnd(),
     restated[0] &&
       `As in Jepsen, a completion's value replaces that of its invocation. They differ in ${counted(restated.length, 'write')}, first in ${linesOf(restated[0])}.`,
@@ -44,8 +46,8 @@ export function notesOnFile(file: HistoryFile, name: string, model: AnyModel): s
 }
 
 /**
- * The run of a long history has only some of its operations, and the ids in the run's verdict count only those.
- * The ids in `verdict` count all that `readHistory` returns.
+ * The run of a long history has only some of its operations, and the ids in the run's verdict count only
+ * those. The ids in `verdict` count all that `readHistory` returns.
  * @throws RangeError for an invalid history or model
  */
 export function runOfFile(

@@ -30,7 +30,8 @@ export interface SearchResult {
  * - `strict` places at most one between two completed operations. An order that it finds is valid.
  * - `lenient` may use each again after every completed operation. If it finds no order, there is none.
  *
- * `unlimited` is more lenient still, and may use each any number of times. It ends only if the states are few.
+ * `unlimited` is more lenient still, and may use each any number of times. It ends only if the states are
+ * few.
  */
 type Mode = 'exact' | 'strict' | 'lenient' | 'unlimited'
 

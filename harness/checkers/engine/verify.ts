@@ -1,4 +1,7 @@
-/** The definition of linearizability. Every order behind a "held" passes this check, whichever code has found the order. */
+/**
+ * The definition of linearizability. Every order behind a "held" passes this check, whichever code has found
+ * the order.
+ */
 import type { Interval } from '../../history/model-operation.ts'
 
 /**

@@ -1,6 +1,6 @@
 /**
- * An integer. `add` returns nothing, and `increment` adds 1 and may return the new count. A read of null means
- * 0, as from a counter that does not exist yet.
+ * An integer. `add` returns nothing, and `increment` adds 1 and may return the new count. A read of null
+ * means 0, as from a counter that does not exist yet.
  */
 import {
   byCall,

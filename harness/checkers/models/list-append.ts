@@ -1,4 +1,6 @@
-/** Lists that transactions append to and read, as in Elle's list-append workload. A list is empty at first. */
+/**
+ * Lists that transactions append to and read, as in Elle's list-append workload. A list is empty at first.
+ */
 import { type Exchange, isAbsent, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey, valueText } from '../../history/values.ts'
 import { decideLists, type ListStep } from '../procedures/list-order.ts'

@@ -66,7 +66,10 @@ export type AnyModel = Model<unknown, unknown, unknown>
 export interface Problem<State = unknown, Input = unknown> {
   readonly model: Model<State, Input, unknown>
   readonly operations: readonly (Exchange<Input> & {
-    /** Such an operation takes effect in its interval, or never. An operation that ends before its call is left out. */
+    /**
+     * Such an operation takes effect in its interval, or never. An operation that ends before its call is
+     * left out.
+     */
     readonly isOptional?: boolean
     /** Equal for equal inputs and outputs, which saves comparing those. */
     readonly kind?: string

@@ -1,6 +1,7 @@
 /**
- * A set. `read` returns all elements in any order, or null for none. `add` and `remove` may return whether they changed the
- * set. Without `read`, each element is an object of its own with two states, for which the search is fast.
+ * A set. `read` returns all elements in any order, or null for none. `add` and `remove` may return whether
+ * they changed the set. Without `read`, each element is an object of its own with two states, for which the
+ * search is fast.
  */
 import { type Exchange, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey } from '../../history/values.ts'
@@ -65,7 +66,10 @@ function byElement(operations: readonly SetOperation[]): ReadonlyMap<ValueKey, r
   return groups
 }
 
-/** Decides the elements whose only operation is one addition. For other elements, only a conflict can be found. */
+/**
+ * Decides the elements whose only operation is one addition. For other elements, only a conflict can be
+ * found.
+ */
 function decide(operations: readonly SetOperation[]): Decision | undefined {
   const additions = new Map<ValueKey, SetOperation>()
   const others = new Map<ValueKey, readonly SetOperation[]>()

@@ -130,7 +130,8 @@ function addDependencies(graph: Dependencies, { key, uses, witness, writers, wri
     (use) => use.appended.length > 0 && !observed.has(use) && graph.has(use.transaction),
   )
   // Every read precedes the appends that nobody has read. One vertex between them avoids a quadratic number
-  // of edges. If one of those writers has itself read the whole list, it must be the first, and is that vertex.
+  // of edges. If one of those writers has itself read the whole list, it must be the first, and is that
+  // vertex.
   const end =
     unobserved.find(({ read }) => read && writerCounts.get(read.length) === writers.length)?.transaction ??
     `${key}`

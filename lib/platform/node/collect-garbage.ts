@@ -1,4 +1,7 @@
-/** Frees memory at once, for a command that has just dropped hundreds of megabytes and will need as many again. */
+/**
+ * Frees memory at once, for a command that has just dropped hundreds of megabytes and will need as many
+ * again.
+ */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 

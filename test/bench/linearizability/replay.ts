@@ -1,4 +1,6 @@
-/** The CPU time and the memory of `skedia replay` on a million operations, including the file and the report. */
+/**
+ * The CPU time and the memory of `skedia replay` on a million operations, including the file and the report.
+ */
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { bin, printRow } from '../driver.ts'
