@@ -127,7 +127,7 @@ function parseText(text: string, { keys, onRecord }: ReadOptions): HistoryFile {
     operations.push(operationOf(fields, form, operations.length))
   }
   // The last match of any regular expression keeps its subject alive, which here is the whole file.
-  void /^/.test('')
+  void /x/.exec('x')
   const format = `${events ? "Jepsen's events" : 'operations'} in ${layout ? `the columns of ${layout}` : syntax.toUpperCase()}`
   if (events) return { ...events.finish(keys), format, unusedFields }
   if (operations.length === 0) throw new RangeError('line 1: the file has no operations')
