@@ -22,7 +22,8 @@ import {
 } from '../../harness/real/index.ts'
 import type { Run } from '../../harness/report/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { loopDiskObstacle } from '../../lib/platform/host/loop-disk.ts'
+import { loopDiskObstacle, tryLoopDisk } from '../../lib/platform/host/loop-disk.ts'
+import { createOwnedDirectory } from '../../lib/platform/node/owned-directories.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { preservingRecords } from '../../lib/trace/records.ts'
 import { type ClusterFlags } from '../commands/cluster-flags.ts'
@@ -159,13 +160,14 @@ function ownMembers(
         found: `port ${busy.port} is in use`,
         fixes: [{ command: `${again} --base-port ${basePort + 100}` }],
       })
+    if (families.some((family) => diskFamilies.includes(family))) await requireDisks(platform)
     try {
       return storeTarget(
         platform,
         await startOwnMembers(platform, { shell, program, count, basePort, hasNamespaces, families }),
       )
     } catch (cause) {
-      const fixes = [{ command: `${again} --no-namespaces`, why: 'without namespaces and mounts' }]
+      const fixes = hasNamespaces ? [{ command: `${again} --no-namespaces`, why: 'without namespaces' }] : []
       throw new CliError({ code: 'E_NETWORK_SETUP', message, found: messageOf(cause), fixes, cause })
     }
   }
@@ -174,6 +176,12 @@ function ownMembers(
     flagsText: ` --target ${program} --members ${count}${flags.namespaces ? '' : ' --no-namespaces'}`,
     open,
   }
+}
+
+async function requireDisks(platform: Platform): Promise<void> {
+  const directory = createOwnedDirectory('disk')
+  const missing = await tryLoopDisk(platform, directory).finally(() => platform.files.removeTree(directory))
+  if (missing) refuse(`the faults of disks are unavailable: they need ${missing}`)
 }
 
 function diskObstacles(missing: string | undefined): Obstacles {

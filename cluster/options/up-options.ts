@@ -3,13 +3,14 @@
 import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime, sleep } from '../../lib/platform/clock.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
-import { loopDiskObstacle } from '../../lib/platform/host/loop-disk.ts'
+import { loopDiskObstacle, tryLoopDisk } from '../../lib/platform/host/loop-disk.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type BackupSchedule,
   type ClusterFile,
+  clusterPaths,
   type ClusterSettings,
   isWorker,
   type RuntimeChoice,
@@ -37,6 +38,15 @@ export interface UpOptions extends SettingOptions, ShapeOptions {
   readonly backupHook?: string
 }
 
+interface ClusterRequest {
+  readonly requested: UpOptions
+  readonly dir: string
+  readonly existing: ClusterFile | undefined
+  readonly runtime: RuntimeChoice
+  /** The settings that `requested` modifies. Default: those of `existing`. */
+  readonly settings?: ClusterSettings | undefined
+}
+
 /** How long the ports of an earlier run may take to become free. */
 const settleTimeoutMs = 1_000
 
@@ -44,14 +54,7 @@ const settleTimeoutMs = 1_000
 export async function resolveCluster(
   platform: Platform,
   shell: Shell,
-  options: {
-    readonly requested: UpOptions
-    readonly dir: string
-    readonly existing: ClusterFile | undefined
-    readonly runtime: RuntimeChoice
-    /** What the options change, if not the settings of `existing`. */
-    readonly settings?: ClusterSettings | undefined
-  },
+  options: ClusterRequest,
 ): Promise<{ readonly cluster: ClusterFile; readonly conflict: PortHolder | undefined }> {
   const { requested, existing, runtime } = options
   const settings = await resolveSettings(
@@ -68,7 +71,7 @@ export async function resolveCluster(
     nodeName: settings.nodeIdentities?.['n1']?.name,
   })
   if (requested.publishAddress) await requirePublishable(platform, requested.publishAddress, runtime)
-  if (settings.nodeSettings?.volumeType === 'disk') requireDisks(platform, shell, runtime)
+  if (settings.nodeSettings?.volumeType === 'disk') await requireDisks(platform, shell, options)
   if (existing && isWorker(existing) && (requested.backupEvery || requested.etcd))
     throw new CliError({
       code: 'E_USAGE',
@@ -176,11 +179,17 @@ async function requirePublishable(
   }
 }
 
-/** @throws CliError */
-function requireDisks({ files }: Platform, shell: Shell, runtime: RuntimeChoice): void {
+/** A cluster that already has disks does not wait for the trial again. @throws CliError */
+async function requireDisks(
+  platform: Platform,
+  shell: Shell,
+  { dir, existing, runtime }: Pick<ClusterRequest, 'dir' | 'existing' | 'runtime'>,
+): Promise<void> {
+  const hasDisks = existing?.nodeSettings?.volumeType === 'disk'
   const obstacle =
-    loopDiskObstacle(files, shell) ??
-    (runtime.kind === 'fake' ? 'real containers, and pods are simulated' : undefined)
+    loopDiskObstacle(platform.files, shell) ??
+    (runtime.kind === 'fake' ? 'real containers, and pods are simulated' : undefined) ??
+    (hasDisks ? undefined : await tryLoopDisk(platform, clusterPaths(dir).run))
   if (obstacle === undefined) return
   throw new CliError({
     code: 'E_USAGE',

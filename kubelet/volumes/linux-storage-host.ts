@@ -78,7 +78,8 @@ export class LinuxStorageHost implements StorageHost {
     if (existing ? existing.type !== 'file' : !this.#createsDisks) return undefined
     this.#files.makeDirectory(this.#volumesDir, { mode: 0o711 })
     await this.#deviceTurns.run(() => disk.create(sizeBytes))
-    await this.#run('sync', ['--', this.#rootDir])
+    // Without -f, the sync of Rust's coreutils would also save the unsynced data of every other disk.
+    await this.#run('sync', ['-f', this.#rootDir])
     return disk.image
   }
 

@@ -49,7 +49,7 @@ export async function unmountVolumeDisks(host: LoopDiskHost, rootDir: string): P
   for (const uid of namesIn(files, `${rootDir}/pods`))
     if (readStoredVolumes(host, rootDir, uid).some(({ disk }) => disk))
       await unmountUnder(host, `${rootDir}/pods/${uid}/subpaths`)
-  await unmountUnder(host, `${rootDir}/disks`)
+  for (const name of namesIn(files, `${rootDir}/disks`)) await volumeDisk(host, rootDir, name).unmount()
 }
 
 /** See `StorageHost.remember`. */

@@ -6,8 +6,8 @@ import { execFileSync } from 'node:child_process'
 import { closeSync, mkdtempSync, openSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { LoopDisk, type LoopDiskHost, loopDiskObstacle } from './loop-disk.ts'
-import { unmountUnder } from './mounts.ts'
+import { LoopDisk, type LoopDiskHost, loopDiskObstacle, tryLoopDisk } from './loop-disk.ts'
+import { isMountPoint, unmountUnder } from './mounts.ts'
 import { createNodePlatform } from '../node/platform.ts'
 import { skipFile } from '../testing/skip.ts'
 
@@ -152,3 +152,80 @@ t.test('after a failure at any step, the same call succeeds and nothing is left 
     t.notMatch(files.list(dir).join(), /steps/)
   }
 })
+
+t.test('a disk neither unmounts nor changes a file system that is not its own', async (t) => {
+  const other = await created('bystander')
+  files.makeDirectory(`${dir}/memory`)
+  execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', `${dir}/memory`])
+  files.symlink(`${dir}/memory`, `${dir}/shortcut`)
+  for (const mountPoint of ['shortcut', 'memory', 'bystander']) {
+    const disk = diskAt('intruder', mountPoint)
+    await t.rejects(disk.create(0), /is a link or has another file system/, mountPoint)
+    await disk.sync()
+    await disk.unmount()
+    await (mountPoint === 'shortcut' ? disk.remove() : t.rejects(disk.remove(), { code: 'EBUSY' }))
+  }
+  t.same(
+    [isMountPoint(files, `${dir}/memory`), files.list(`${dir}/memory`), other.isMounted],
+    [true, [], true],
+  )
+})
+
+t.test('a disk follows an image that has been moved aside or deleted', async (t) => {
+  const disk = await created('restored')
+  files.makeDirectory(`${dir}/aside`)
+  for (const discard of [
+    () => files.rename(disk.image, `${dir}/aside/restored.img`),
+    () => files.remove(disk.image),
+  ]) {
+    sh(disk, 'echo old >file')
+    discard()
+    await disk.create(0)
+    t.same(files.list(disk.path), [])
+  }
+})
+
+/** A host whose programs run behind `prefix`. */
+const hostWith = (...prefix: readonly [string, ...string[]]): LoopDiskHost => ({
+  files,
+  processes: {
+    ...platform.processes,
+    run: ({ command, args, ...options }) =>
+      platform.processes.run({
+        ...options,
+        command: prefix[0],
+        args: [...prefix.slice(1), command, ...args],
+      }),
+  },
+})
+
+t.test('the trial of a disk names what the host forbids, and leaves nothing', async (t) => {
+  files.makeDirectory(`${dir}/try`)
+  t.equal(await tryLoopDisk(platform, `${dir}/try`), undefined)
+  const unprivileged = hostWith('setpriv', '--bounding-set', '-sys_admin')
+  t.match(await tryLoopDisk(unprivileged, `${dir}/try`), /a trial failed: mount: /)
+  t.same(files.list(`${dir}/try`), [])
+})
+
+t.test('no disk runs sync without -f, which in the coreutils in Rust syncs every disk', async (t) => {
+  files.makeDirectory(`${dir}/bin`)
+  files.write(`${dir}/bin/sync`, '#!/bin/sh\n[ "$1" = -f ] && exec /bin/sync "$@"', { mode: 0o755 })
+  t.equal(
+    await tryLoopDisk(hostWith('env', `PATH=${dir}/bin:/usr/sbin:${process.env['PATH']}`), `${dir}/bin`),
+    undefined,
+  )
+})
+
+t.test(
+  'a disk is mounted although /dev has no node for the free loop device, as in a container',
+  async (t) => {
+    const program = `
+    const { tryLoopDisk } = await import('./dist/lib/platform/host/loop-disk.js')
+    const { createNodePlatform } = await import('./dist/lib/platform/node/platform.js')
+    console.log(await tryLoopDisk(createNodePlatform({ component: 'test' }), process.argv[1]) ?? 'works')`
+    const script = `mkdir "$0"; mount -t tmpfs none "$0"; cp -a /dev/null /dev/urandom /dev/loop-control "$0"
+    mount --move "$0" /dev; exec "$1" --input-type=module -e "$2" "$0"`
+    const args = ['--mount', 'sh', '-ec', script, `${dir}/dev`, process.execPath, program]
+    t.equal(execFileSync('unshare', args, { encoding: 'utf8' }), 'works\n')
+  },
+)

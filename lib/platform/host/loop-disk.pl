@@ -11,9 +11,11 @@ my ($image, $mount_point, $operation, @operands) = @ARGV;
 my $ENOENT = 2;
 my ($LOOP_MAJOR, $LOOP_GET_STATUS64, $FS_IOC_SHUTDOWN, $NOLOGFLUSH) = (7, 0x4C05, 0x8004587D, 2);
 
+my $refusal = 78;
+
 sub refuse {
   print STDERR "$mount_point is not the disk $image: $_[0]\n";
-  exit 78;
+  exit $refusal;
 }
 
 sysopen(my $root, $mount_point, O_RDONLY | O_DIRECTORY | O_NOFOLLOW) or refuse("it cannot be opened ($!)");
@@ -27,6 +29,10 @@ sysopen(my $loop, "/dev/$name", O_RDONLY) or die "open /dev/$name: $!\n";
 my $status = "\0" x 256;
 ioctl($loop, $LOOP_GET_STATUS64, $status) or die "LOOP_GET_STATUS64 of /dev/$name: $!\n";
 my ($backing_device, $backing_inode) = unpack('Q Q', $status);
+# A restore moves or deletes the image of a disk that may still be mounted. Only its name then identifies it.
+open(my $backing, '<', "/sys/block/$name/loop/backing_file") or die "open the backing_file of $name: $!\n";
+my $image_name = $image =~ s{.*/}{}sr;
+$refusal = 79 if <$backing> =~ m{/\Q$image_name\E( \(deleted\))?$};
 my ($image_device, $image_inode) = lstat($image);
 -f _ or refuse('the image is not a regular file');
 $backing_device == $image_device && $backing_inode == $image_inode or refuse("/dev/$name has another image");

@@ -7,7 +7,7 @@
  *
  * The kernel detaches the loop device with its last mount. Every method can be repeated after a failure.
  */
-import { codeOf } from '../assert.ts'
+import { codeOf, messageOf } from '../assert.ts'
 import type { Files } from '../files.ts'
 import guardedProgram from './loop-disk.pl' with { type: 'text' }
 import { isMountPoint, unmountUnder } from './mounts.ts'
@@ -21,6 +21,9 @@ export interface LoopDiskHost {
   readonly processes: Processes
 }
 
+/** What is at the mount point. `replaced` is this disk with an image that has since been moved or deleted. */
+type Mount = 'none' | 'own' | 'replaced' | 'foreign'
+
 /** Appended to the name of an image until it is complete. */
 export const unfinishedSuffix = '~'
 
@@ -28,12 +31,25 @@ export const unfinishedSuffix = '~'
 const sizeBytesMin = 32 * 1024 * 1024
 /** A large image may have to be copied. */
 const timeoutMs = 600_000
-/** The exit code of loop-disk.pl if something else is at the mount point. */
-const refusedCode = 78
+/** The exit codes of loop-disk.pl for a mount that is not that of the present image. */
+const mountsByExitCode: Readonly<Record<number, Mount>> = { 78: 'foreign', 79: 'replaced' }
 /** A file counts as in use if it was written this shortly before the newest one. */
 const inUseMs = 10_000
-/** With these options an idle disk does not change its image, which a backup relies on. */
-const mountOnce = 'mountpoint -q "$1" || mount -t ext4 -o loop,noatime,noinit_itable "$0" "$1"'
+/**
+ * With these mount options an idle disk does not change its image, which a backup relies on.
+ *
+ * A container has a copy of /dev, in which new loop devices do not appear (moby issue 27886), so this creates
+ * the node of the next free device. It tries again because another process may take that device first.
+ */
+const mountOnce = `mountpoint -q "$1" && exit
+  for attempt in 1 2 3 4 5; do
+    name=$(losetup --find | grep -o 'loop[0-9]*')
+    [ -e "/dev/$name" ] || mknod -m 660 "/dev/$name" b $(tr : ' ' <"/sys/block/$name/dev")
+    error=$(mount -t ext4 -o loop,noatime,noinit_itable "$0" "$1" 2>&1) && exit
+  done
+  echo "$error" >&2; exit 1`
+/** `sync FILE` of Rust's coreutils syncs every file system, and would save the unsynced data of all disks. */
+const fsync = ['perl', '-MIO::Handle', '-e', 'open($f, "<", shift) && $f->sync or die "fsync: $!"'] as const
 
 /** Every method can throw ProcessError and FilesError. */
 export class LoopDisk {
@@ -54,7 +70,7 @@ export class LoopDisk {
   }
 
   get isMounted(): boolean {
-    return isMountPoint(this.#host.files, this.#mountPoint)
+    return !this.#isLink() && isMountPoint(this.#host.files, this.#mountPoint)
   }
 
   /** Leaves the disk mounted, with a directory that anybody may write to. An existing image is kept. */
@@ -78,11 +94,18 @@ export class LoopDisk {
 
   /** Afterwards, a copy of the image has everything that has been written so far. */
   async sync(): Promise<void> {
-    if (this.isMounted && !this.#isShutDown()) await this.#run('sync', '-f', this.#mountPoint)
+    if ((await this.#findMount()) === 'own' && !this.#isShutDown())
+      await this.#run('sync', '-f', this.#mountPoint)
+  }
+
+  /** Leaves any other file system at the mount point alone. */
+  async unmount(): Promise<void> {
+    const mount = await this.#findMount()
+    if (mount === 'own' || mount === 'replaced') await unmountUnder(this.#host, this.#mountPoint)
   }
 
   async remove(): Promise<void> {
-    await unmountUnder(this.#host, this.#mountPoint)
+    await this.unmount()
     for (const path of [this.#mountPoint, this.#unfinished, this.image]) this.#host.files.remove(path)
   }
 
@@ -115,8 +138,13 @@ export class LoopDisk {
 
   #whileMounted<T>(work: () => Promise<T>): Promise<T> {
     return this.#turns.run(async () => {
-      if (this.isMounted && !(await this.#hasOwnMount())) await unmountUnder(this.#host, this.#mountPoint)
-      const isNewMount = !this.isMounted
+      const mount = await this.#findMount()
+      if (mount === 'foreign')
+        throw new Error(
+          `cannot mount ${this.image}: ${this.#mountPoint} is a link or has another file system; remove or unmount that`,
+        )
+      if (mount === 'replaced') await unmountUnder(this.#host, this.#mountPoint)
+      const isNewMount = mount !== 'own'
       if (isNewMount) await this.#attach()
       if (this.#isShutDown()) await this.#restorePower()
       if (isNewMount) await this.#free()
@@ -124,14 +152,20 @@ export class LoopDisk {
     })
   }
 
-  async #hasOwnMount(): Promise<boolean> {
+  async #findMount(): Promise<Mount> {
+    if (!this.isMounted) return this.#isLink() ? 'foreign' : 'none'
     try {
       await this.#guarded('verify')
-      return true
+      return 'own'
     } catch (error) {
-      if (error instanceof ProcessError && error.result?.code === refusedCode) return false
-      throw error
+      const mount = error instanceof ProcessError && mountsByExitCode[error.result?.code ?? 0]
+      if (!mount) throw error
+      return mount
     }
+  }
+
+  #isLink(): boolean {
+    return this.#host.files.stat(this.#mountPoint)?.type === 'symlink'
   }
 
   /**
@@ -140,7 +174,7 @@ export class LoopDisk {
    */
   async #attach(): Promise<void> {
     const { files } = this.#host
-    // flock would create it.
+    // Fails for a missing image, which flock would create.
     files.openForReading(this.image).close()
     files.makeDirectory(this.#mountPoint)
     await this.#run('flock', this.image, 'sh', '-c', mountOnce, this.image, this.#mountPoint)
@@ -171,9 +205,9 @@ export class LoopDisk {
   }
 
   async #installImage(): Promise<void> {
-    await this.#run('sync', this.#unfinished)
+    await this.#run(...fsync, this.#unfinished)
     this.#host.files.rename(this.#unfinished, this.image)
-    await this.#run('sync', this.image.slice(0, this.image.lastIndexOf('/')))
+    await this.#run(...fsync, this.image.slice(0, this.image.lastIndexOf('/')))
   }
 
   /**
@@ -182,13 +216,14 @@ export class LoopDisk {
    */
   async #fill(): Promise<void> {
     const script = `[ "$(stat -f -c %a .)" = 0 ] && exit
-      fallocate -l "$0" ballast 2>&1 | grep "No space left" && sync ballast`
-    await this.#guarded('run', 'sh', '-c', script, String(this.#host.files.stat(this.image)?.sizeBytes))
+      fallocate -l "$0" ballast 2>&1 | grep "No space left" && "$@" ballast`
+    const size = String(this.#host.files.stat(this.image)?.sizeBytes)
+    await this.#guarded('run', 'sh', '-c', script, size, ...fsync)
   }
 
   /** A sync would commit the journal and so save the user's unsynced changes. It happens only if needed. */
   async #free(): Promise<void> {
-    if (!this.#isFree()) await this.#guarded('run', 'sh', '-c', ': >ballast && sync ballast')
+    if (!this.#isFree()) await this.#guarded('run', 'sh', '-c', ': >ballast && "$0" "$@" ballast', ...fsync)
   }
 
   #isFree(): boolean {
@@ -214,6 +249,28 @@ export function loopDiskObstacle(
   const needed = ['mkfs.ext4', 'losetup', 'mountpoint', 'flock', 'fallocate', 'find', 'perl']
   const missing = needed.filter((name) => !hasProgram(files, user.env, name))
   return missing.length > 0 ? `${missing.join(', ')} on the PATH` : undefined
+}
+
+/**
+ * Takes a small disk in `directory` through every fault, because a host can have all the programs and still
+ * forbid a mount or an ioctl. Like `loopDiskObstacle`, it returns a phrase that follows "it needs".
+ */
+export async function tryLoopDisk(host: LoopDiskHost, directory: string): Promise<string | undefined> {
+  const disk = new LoopDisk(host, { image: `${directory}/trial.img`, mountPoint: `${directory}/trial` })
+  try {
+    await disk.create(0)
+    host.files.write(`${disk.path}/file`, 'synced', { isDurable: true })
+    await disk.cutPower()
+    for (const isFull of [true, false]) await disk.setFull(isFull)
+    await disk.flipBit()
+    return undefined
+  } catch (error) {
+    // The message of a ProcessError begins with the whole script.
+    const reason = (error instanceof ProcessError && error.result?.stderr.trim()) || messageOf(error)
+    return `loop devices that root may mount and shut down (a container must be privileged), but a trial failed: ${reason}`
+  } finally {
+    await disk.remove()
+  }
 }
 
 /** Each entry of `listing` has a file's time of modification in seconds, its size and its path. */
