@@ -14,19 +14,29 @@ export interface DelayedLink {
 /** netem's default of 1,000 would turn a long delay of a busy link into loss. */
 const queuedPacketsMax = 100_000
 
-/** A delay of 0 removes netem. A link that has gone with its pod needs nothing. */
+/**
+ * A delay of 0 removes netem. Deleting netem drops the packets in its queue, so it first stops delaying new
+ * packets and waits about a second for the queue to empty. After a longer delay, netem stays with a delay of
+ * 0. A link that has gone with its pod needs nothing.
+ */
 const setDelay = String.raw`inner=$1 outer=$2 ms=$3
   peer() { nsenter --net="$inner" ip -o link show eth0 | sed 's/^[^@]*@if\([0-9]*\):.*/\1/'; }
   at() {
-    if [ "$ms" != 0 ]; then
-      nsenter --net="$1" tc qdisc replace dev "$2" root netem delay "$ms"ms limit ${queuedPacketsMax}
-    elif nsenter --net="$1" ip -o link show "$2" | grep -q netem; then
-      nsenter --net="$1" tc qdisc delete dev "$2" root
-    fi
+    [ "$ms" != 0 ] || nsenter --net="$1" ip -o link show "$2" | grep -q netem || return 0
+    nsenter --net="$1" tc qdisc replace dev "$2" root netem delay "$ms"ms limit ${queuedPacketsMax}
   }
-  at "$inner" eth0 &&
-    at "$outer" "$(nsenter --net="$outer" ip -o link | sed -n "s/^$(peer): \([^@]*\)@.*/\1/p")" ||
-    [ -z "$(peer)" ]`
+  remove() {
+    for attempt in $(seq 20); do
+      case $(nsenter --net="$1" tc -s qdisc show dev "$2" root) in
+        *netem*'backlog 0b 0p'*) nsenter --net="$1" tc qdisc delete dev "$2" root; return ;;
+        *netem*) sleep 0.05 ;;
+        *) return 0 ;;
+      esac
+    done
+  }
+  both() { $1 "$inner" eth0 && $1 "$outer" "$other"; }
+  other=$(nsenter --net="$outer" ip -o link | sed -n "s/^$(peer): \([^@]*\)@.*/\1/p")
+  both at && { [ "$ms" != 0 ] || both remove; } || [ -z "$(peer)" ]`
 
 export class LinkDelays {
   readonly #host: NetworkPlatform
@@ -54,8 +64,12 @@ export class LinkDelays {
       files.write(this.#recordPath, JSON.stringify(changes), { mode: 0o600, isDurable: true })
     }
     this.#applied = undefined
-    for (const { inner, outer, delayMs } of changes)
-      await runTool(this.#host, ['sh', '-c', setDelay, 'sh', inner, outer, `${delayMs}`])
+    // All at once, so that no delay goes on while the queue of another link empties.
+    await Promise.all(
+      changes.map(({ inner, outer, delayMs }) =>
+        runTool(this.#host, ['sh', '-c', setDelay, 'sh', inner, outer, `${delayMs}`]),
+      ),
+    )
     if (links.length === 0 && recorded.length > 0) files.remove(this.#recordPath)
     this.#applied = JSON.stringify(links)
   }
