@@ -6,13 +6,18 @@
  * The caches are written at exit, next to the bundle, so a rebuild or reinstall removes them. Without write access
  * there is no cache. They hold only compiled code, which is used if the chunk's text still has the same checksum.
  */
-import { readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { deserialize, serialize } from 'node:v8'
 import { Script } from 'node:vm'
 import { crc32 } from 'node:zlib'
+import { captureScope } from './library-scope.js'
+
+// `vi.mock('node:fs')` would replace an import in a linked package.
+const { readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } = createRequire(
+  import.meta.url,
+)('node:fs')
 
 /** Runs differ, for example between a leader and a standby, so the first few all add to the cache. */
 const runsToLearn = 4
@@ -39,22 +44,26 @@ function openBundle(directory, user) {
   const path = `${directory}/${crc32([directory, user, process.version, process.arch, ...flags].join(' '))}.cache`
   const cache = readCache(path)
   const loaded = new Map()
+  const { globals, modules } = user === 'library' ? captureScope() : { globals: {}, modules: new Map() }
   let isComplete = cache.runs >= runsToLearn
 
   function load(name) {
-    if (!name.startsWith('./')) return require(name)
+    if (!name.startsWith('./')) return modules.get(name) ?? require(name)
     if (loaded.has(name)) return loaded.get(name).exports
     const file = `${directory}/${name.slice(2)}`
-    const bytes = readFileSync(file)
+    const bytes = readChunk(file)
     const checksum = crc32(bytes)
     const cached = cache.chunks.get(name)
     const code = cached?.checksum === checksum ? cached.code : undefined
     cache.chunks.delete(name)
     const url = pathToFileURL(file).href
-    const script = new Script(toScript(bytes.toString()), { filename: url, cachedData: code })
+    const script = new Script(toScript(bytes.toString(), Object.keys(globals)), {
+      filename: url,
+      cachedData: code,
+    })
     if (script.cachedDataRejected !== false) isComplete = false
     const loadLater = async (other) => (other.startsWith('./') ? load(other) : import(other))
-    const exports = script.runInThisContext()(load, loadLater, { url })
+    const exports = script.runInThisContext()(globals)(load, loadLater, { url })
     loaded.set(name, { checksum, script, exports, isRejected: script.cachedDataRejected === true })
     return exports
   }
@@ -66,11 +75,22 @@ function openBundle(directory, user) {
   return load
 }
 
+function readChunk(file) {
+  try {
+    return readFileSync(file)
+  } catch (error) {
+    if (error.code === 'ENOENT')
+      error.message = `cannot load ${file}: Skedia was rebuilt or removed, or node:fs is mocked, as by mock-fs`
+    throw error
+  }
+}
+
 /**
  * Rewrites the imports and exports that esbuild generates, and keeps every line number. Bindings are copied, which is
- * enough because chunks form no cycle and export no variable that changes.
+ * enough because chunks form no cycle and export no variable that changes. The script takes the values of `globalNames`
+ * as an argument.
  */
-export function toScript(module) {
+export function toScript(module, globalNames = []) {
   const body = module
     .replace(/^import (?:(\{[^}]*\}|\w+) from )?(["'][^"']+["']);?$/gm, (_, names, from) =>
       names ? `const ${names.replaceAll(' as ', ': ')} = $load(${from});` : `$load(${from});`,
@@ -82,7 +102,7 @@ export function toScript(module) {
     .replaceAll('import("./', '$loadLater("./')
     .replaceAll('await import(', 'await $loadLater(')
     .replaceAll('import.meta.url', '$meta.url')
-  return `(function ($load, $loadLater, $meta) { 'use strict'; ${body}\n})`
+  return `(({ ${globalNames} }) => (function ($load, $loadLater, $meta) { 'use strict'; ${body}\n}))`
 }
 
 /** V8 does not verify what it deserializes, so the file begins with a checksum. */

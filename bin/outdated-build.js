@@ -2,7 +2,10 @@
  * Tells the user of a clone that the bundle is older than its sources. It does not rebuild, because a running cluster
  * still loads chunks from the bundle.
  */
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { createRequire } from 'node:module'
+
+// `vi.mock('node:fs')` would replace an import in a linked package.
+const { existsSync, readFileSync, statSync } = createRequire(import.meta.url)('node:fs')
 
 /** Returns the warning, or undefined if the bundle is current or `root` is an installed package. */
 export function outdatedBuildWarning(root) {

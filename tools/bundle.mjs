@@ -82,12 +82,14 @@ function writeExports(outdir, metafile) {
     if (!entryPoints.includes(entryPoint)) continue
     const name = basename(path)
     const lines = [
+      "import { dirname } from 'node:path'",
       "import { fileURLToPath } from 'node:url'",
       "import { loadBundle } from '../../bin/code-cache.js'",
       "import { outdatedBuildWarning } from '../../bin/outdated-build.js'",
-      "const warning = outdatedBuildWarning(fileURLToPath(new URL('../..', import.meta.url)).slice(0, -1))",
+      // Under jsdom, vitest would take `new URL(…, import.meta.url)` for the address of an asset.
+      'const directory = dirname(fileURLToPath(import.meta.url))',
+      'const warning = outdatedBuildWarning(dirname(dirname(directory)))',
       "if (warning) process.emitWarning(warning, 'SkediaWarning')",
-      "const directory = fileURLToPath(new URL('.', import.meta.url)).slice(0, -1)",
       `export const { ${exports.join(', ')} } = loadBundle(directory, 'library', '${name}')`,
     ]
     writeFileSync(join(outdir, `cached-${name}`), `${lines.join('\n')}\n`)

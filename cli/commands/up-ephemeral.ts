@@ -5,6 +5,7 @@ import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { lockDirectory } from '../../cluster/state/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import { removeAbandonedClusters } from '../../cluster/lifecycle/abandoned-clusters.ts'
 import { purge } from '../../cluster/lifecycle/teardown.ts'
 
 export function ephemeralOption(): Option {
@@ -24,6 +25,7 @@ export async function runEphemeral(shell: Shell, dir: string, run: () => Promise
       fixes: [{ command: 'skedia up --ephemeral --name other', why: 'create a new cluster' }],
     })
   }
+  await removeAbandonedClusters(platform, shell)
   try {
     return await run()
   } finally {

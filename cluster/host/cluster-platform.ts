@@ -1,6 +1,6 @@
 /**
  * The platform of a supervisor: that of a component, plus what only cluster management needs from the
- * machine. The simulation replaces all of it.
+ * machine. The simulation replaces every member.
  */
 import {
   inspectCertificate,
@@ -29,7 +29,7 @@ export interface ClusterPlatform extends Platform {
   readonly spaceAt: (path: string) => Space | undefined
 }
 
-/** Most starts issue no certificate, and the library is slow to load. */
+/** The X.509 library is slow to load, and most starts issue no certificate. */
 const loadIssuer = () => import('../../lib/platform/node/certificates.ts')
 
 export function createClusterPlatform(component: string): ClusterPlatform {

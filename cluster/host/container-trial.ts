@@ -29,7 +29,7 @@ const natRules = `table ip trial {
   chain post { type nat hook postrouting priority 100; masquerade; }
 }`
 
-/** By their numbers in linux/capability.h. The kubelet does without the others, and does not grant them. */
+/** The capabilities that the kubelet needs, with their numbers in linux/capability.h. */
 const capabilities = {
   CHOWN: 0,
   DAC_OVERRIDE: 1,
@@ -45,7 +45,7 @@ const capabilities = {
   MKNOD: 27,
 }
 
-/** Each of these shows that its program works, and changes nothing. */
+/** Commands that show that a program works, and change nothing. */
 const probes = [
   ...['runc', 'nft', 'nsenter', 'mount', 'umount', 'tar'].map((name) => `${name} --version`),
   ...['cat', 'sha256sum', 'gzip'].map((name) => `${name} </dev/null`),
@@ -58,7 +58,7 @@ const probes = [
   'stat -f /proc',
   'sync -f /proc',
 ]
-/** These need a directory that contains `file`. */
+/** Further probes, which must run in a directory that contains `file`. */
 const fileProbes = [
   'mkdir empty',
   'rmdir empty',
@@ -120,7 +120,7 @@ function unprivileged(reason: string): TrialFailure {
   return { reason: `${reason}, as in a container without --privileged`, fix: 'docker run --privileged …' }
 }
 
-/** Explains why not even the first step began. */
+/** Explains why `unshare` could not create the namespaces of the trial. */
 async function namespaceFailure(platform: NamespacePlatform): Promise<TrialFailure> {
   for (const program of ['unshare', 'nsenter'])
     if ((await tryTool(platform, [program, '--version'])) === undefined)
@@ -152,7 +152,8 @@ function programSteps({ env, uid }: Shell, { files }: NamespacePlatform, dir: st
         name=skedia-trial-\${scratch##*.}`,
       fix: localDiskFix,
     },
-    // Some file systems have no owners, links or FIFOs. On a tmpfs, only the program can be at fault.
+    // Some file systems have no owners, links or FIFOs. A probe that fails even on a tmpfs has a broken
+    // program.
     {
       reason: 'cannot mount a tmpfs',
       script: 'mount -n -t tmpfs trial "$scratch"; cd "$scratch"; echo >file',

@@ -7,7 +7,7 @@ import { CliError } from '../../lib/component/cli-error.ts'
 export type NetworkPlatform = Pick<Platform, 'files' | 'processes'>
 export type Command = readonly [string, ...string[]]
 
-/** firewall-cmd is a Python program that waits for a Python daemon. */
+/** Long enough for firewall-cmd, a Python program that waits for a Python daemon. */
 const timeoutMs = 60_000
 
 /** @throws CliError E_NETWORK_SETUP */

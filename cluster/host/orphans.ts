@@ -22,7 +22,10 @@ export const watchdogName = 'watchdog'
 const pollMs = 5
 const waitMaxMs = 5_000
 
-/** Records the running children. Those in `known` are not looked up again, which is slow without `/proc`. */
+/**
+ * Records the running children. Those in `known` are not looked up again, as a lookup is slow without
+ * `/proc`.
+ */
 export function recordChildren(
   platform: { readonly files: Files; readonly processes: Processes },
   path: string,
@@ -57,7 +60,7 @@ export async function killOrphans(
 ): Promise<readonly string[]> {
   const isAlive = (child: RecordedChild) =>
     platform.processes.find(child.pid)?.startTicks === child.startTicks
-  // The caller may be the watchdog.
+  // The watchdog is one of the recorded children, and must not kill itself.
   const alive = findChildren(
     platform,
     path,

@@ -3,7 +3,7 @@
  * counts as busy if something listens on it or another cluster's `cluster.json` reserves it.
  */
 import type { Files } from '../../lib/platform/files.ts'
-import type { Listener, Network } from '../../lib/platform/network.ts'
+import type { Network } from '../../lib/platform/network.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
@@ -41,23 +41,17 @@ export async function busyPorts(
 }
 
 async function isFree(network: Network, port: number): Promise<boolean> {
-  const listener = await holdPort(network, port)
-  await listener?.close()
-  return listener !== undefined
-}
-
-/** Reserves a loopback port by listening on it. Undefined if it is in use. */
-export async function holdPort(network: Network, port: number): Promise<Listener | undefined> {
   const address = { host: '127.0.0.1', port }
   // macOS lets a process bind 127.0.0.1 beside another's wildcard listener, and take its traffic.
   const answered = await network.dialBytes({ address, timeoutMs: probeTimeoutMs }).catch(() => undefined)
   answered?.cancel()
-  if (answered !== undefined) return undefined
+  if (answered !== undefined) return false
   try {
-    return await network.listenBytes({ address, onConnection: (connection) => connection.cancel() })
+    await (await network.listenBytes({ address, onConnection: (connection) => connection.cancel() })).close()
+    return true
   } catch (error) {
     if (error instanceof NetworkError && (error.code === 'EADDRINUSE' || error.code === 'EACCES'))
-      return undefined
+      return false
     throw error
   }
 }
@@ -117,7 +111,10 @@ export function portInUse(held: PortHolder, otherBasePort: number): CliError {
   })
 }
 
-/** An outgoing connection can take a port in this range while its process restarts. */
+/**
+ * Warns of ports in the kernel's ephemeral range. An outgoing connection can take one while its listener
+ * restarts.
+ */
 export function ephemeralPortNotes(files: Files, basePort: number): readonly string[] {
   const path = '/proc/sys/net/ipv4/ip_local_port_range'
   const [first = 0, last = 0] = files.exists(path) ? files.readText(path).split(/\s+/).map(Number) : []

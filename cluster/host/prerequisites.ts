@@ -24,7 +24,7 @@ export interface Obstacle {
 }
 
 const unsupportedFileSystems = ['overlayfs', 'nfs', 'ecryptfs', 'v9fs']
-/** What the smallest cluster is tested with. */
+/** The lowest limit on open files with which the smallest cluster is tested. */
 const openFilesMin = 128
 
 /**
@@ -202,7 +202,8 @@ async function rootlessObstacles(shell: Shell, platform: NetworkPlatform): Promi
       fix: 'sudo modprobe tun; sudo chmod 666 /dev/net/tun',
     })
   if (obstacles.length === 0) return []
-  // The checks above take a failure of these for a restriction of the machine.
+  // The checks above run `id` and `unshare`, and would blame the machine if one of those programs were
+  // broken.
   for (const [program, flag] of [
     ['id', '-u'],
     ['unshare', '--version'],

@@ -12,7 +12,7 @@ interface DeadlinePlatform {
 const busyMaxMs = 300_000
 
 /**
- * A restarted process gets no extra time.
+ * Time does not count while the process is busy, unless the process has restarted since the first poll.
  * @returns a function to poll with the current pid, which tells whether the deadline has passed
  */
 export function startDeadline(
@@ -31,8 +31,9 @@ export function startDeadline(
 }
 
 /**
- * Time does not count while one of the processes runs, or waits for a CPU or its disk. The caller's own
- * slowdown would not show that, because the kernel prefers a process that is mostly idle.
+ * Time does not count while one of the processes runs, or waits for a CPU or its disk. The caller cannot
+ * infer their wait from its own slowdown, because the kernel prefers a mostly idle process such as the
+ * caller.
  * @returns a function to poll with the current pids, which tells the time that has counted
  */
 export function idleStopwatch({ clock, processes }: DeadlinePlatform): (pids: readonly number[]) => number {

@@ -18,7 +18,7 @@ export function sudoUserOf({ uid, env }: Shell): UserIds | undefined {
   return uid === 0 && user.uid > 0 && user.gid >= 0 ? user : undefined
 }
 
-/** sudo resets the environment, and its PATH lacks a Node that nvm or a similar tool installed. */
+/** The command that runs Skedia under sudo. It has full paths, because sudo's PATH lacks a Node from nvm. */
 export function sudoCommand(shell: Shell, args: readonly string[]): string {
   const names = Object.keys(shell.env).filter((name) => preservedVariables.test(name))
   const preserve = names.length > 0 ? [`--preserve-env=${names.sort().join(',')}`] : []
@@ -35,7 +35,8 @@ export function untrustedAncestorOf(files: Files, path: string): string | undefi
 }
 
 /**
- * A cluster's files name processes to kill, programs to run and paths to delete.
+ * Root must be able to trust a cluster's files, as they name processes to kill, programs to run and paths to
+ * delete.
  * @throws CliError under sudo, if anyone but root can write them
  */
 export function requireTrustedDirectory(shell: Shell, files: Files, dir: string): void {

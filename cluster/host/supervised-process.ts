@@ -34,9 +34,9 @@ export interface ProcessView {
   readonly phase: Phase
   readonly pid: number | undefined
   readonly isPaused: boolean
-  /** After unexpected exits. */
+  /** The number of restarts after unexpected exits. */
   readonly restarts: number
-  /** For any reason, including the first. */
+  /** The number of starts for any reason, including the first start. */
   readonly starts?: number
   /** The signal or code of the last unexpected exit. */
   readonly lastExit: string | undefined
@@ -107,14 +107,16 @@ export class SupervisedProcess {
     }
   }
 
-  /** The time from which its log explains its state. An earlier run does so only during a crash loop. */
+  /**
+   * Log lines from this time on explain the process's state: those of its latest run, or of its crash loop.
+   */
   get troubleSinceMs(): number {
     const ranMs = this.#startedMs === undefined ? 0 : this.#options.clock.monotonicMs() - this.#startedMs
     const { latest, firstFailed } = this.#wallStartsMs
     return this.#failuresInRow > 0 && ranMs < healthyRunMs ? firstFailed : latest
   }
 
-  /** Starts it immediately, skipping any backoff. Does nothing if it is running. */
+  /** Starts the process immediately, skipping any backoff. Does nothing if it is running. */
   async start(): Promise<void> {
     if (this.#starting !== undefined) return this.#starting
     if (this.#child !== undefined) return
@@ -126,7 +128,7 @@ export class SupervisedProcess {
     return this.#starting
   }
 
-  /** Continues from the view of an earlier supervisor. `child` is its process, if that still runs. */
+  /** Continues from the view of an earlier supervisor. `child` is set if the process still runs. */
   async adopt(view: ProcessView, child: ChildProcess | undefined): Promise<void> {
     this.#phase = view.phase
     this.#restarts = view.restarts
@@ -141,7 +143,7 @@ export class SupervisedProcess {
     void child.exited.then((exit) => this.#onExit(child, exit))
   }
 
-  /** Writes to its standard input, if it runs. */
+  /** Writes to the standard input of the process, if it runs. */
   send(text: string): void {
     this.#child?.send?.(text)
   }

@@ -15,7 +15,7 @@ interface IdMaps {
   readonly gid: readonly string[]
 }
 
-/** Enough for `nobody`, 65534, and the pause process, 65535. */
+/** Enough ids for `nobody`, 65534, and the pause process, 65535. */
 const subordinateIdsMin = 65_535
 const startTimeoutMs = 60_000
 const commandTimeoutMs = 30 * 60_000

@@ -32,7 +32,7 @@ export interface Gateway {
 }
 
 export interface Backend {
-  /** For background work. In `sim`, neither these nor `send` and `store` make time pass. */
+  /** For background work. In `sim`, calls through `platform`, `send` and `store` do not make time pass. */
   readonly platform: ClientPlatform
   readonly send: Send
   store(): StoreClient
@@ -47,7 +47,7 @@ export interface Backend {
   kubeconfig(): string
   kubeconfigPath(): string
   status(): Promise<readonly ProcessState[]>
-  /** Hits all targets at one instant. They are not roles. */
+  /** Hits all targets at one instant. The caller has already resolved roles such as `leader` to names. */
   act(action: Action, names: readonly string[]): Promise<readonly { name: string; changed?: boolean }[]>
   partition(groups: GroupNames): Promise<unknown>
   /** Begins a fault of a schedule. */

@@ -1,6 +1,9 @@
 /** Implements `Cluster` on top of any backend: waiting, resolving fault targets, and idempotent closing. */
 import { readObjects } from '../state/backup/rewind.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
+import { withDeadline } from '../../lib/platform/clock.ts'
+import { untilAborted } from '../../lib/platform/async/signals.ts'
+import { requireRealNextTick } from '../../lib/platform/node/mocks.ts'
 import { warnOfUnknownOptions } from '../../lib/platform/node/warnings.ts'
 import type { Backend } from './backend.ts'
 import { Attachments } from './clients/attachments.ts'
@@ -14,21 +17,25 @@ import { openSnapshot, requireCompatible, Snapshot } from './snapshot.ts'
 import type { Cluster, ProcessState } from './types.ts'
 
 const pollMs = 25
+/** How long a wait that has timed out may take to list the state of the processes. */
+const statusTimeoutMs = 2_000
 
 export function createCluster(base: Backend, settings: Settings): Cluster {
   const attachments = new Attachments(base)
   const backend = attachments.extendedBackend()
   const closed = new AbortController()
   let closing: Promise<void> | undefined
-  const close = (): Promise<void> => {
+  const close = async (): Promise<void> => {
     settings.signal?.removeEventListener('abort', onAbort)
     closed.abort(new Error('the cluster is closed'))
     closing ??= backend.close()
+    if (settings.isolation !== 'sim') requireRealNextTick()
     return closing
   }
   const open = (): Backend => {
     settings.signal?.throwIfAborted()
     if (closing) throw new Error('the cluster is closed')
+    if (settings.isolation === 'process') requireRealNextTick()
     attachments.throwIfViolated()
     return backend
   }
@@ -36,7 +43,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     open()
     return attachments
   }
-  // A later call to `close` still rejects.
+  // If closing fails, the test learns of it from its own call to `close`.
   const onAbort = (): void => void close().catch(() => {})
   settings.signal?.addEventListener('abort', onAbort)
   const waitFor = createWait(open, settings)
@@ -61,7 +68,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     },
     faults,
     apply: async (...manifests) =>
-      applyObjects({ client: publicClient(open().client), waitFor }, readManifests(manifests)),
+      applyObjects({ client: publicClient(open().client), waitFor }, readManifests(manifests, settings)),
     snapshot: async () => new Snapshot(await backend.track(readObjects(open().store())), settings),
     reset: async (source) => {
       const snapshot = await openSnapshot(source)
@@ -112,11 +119,19 @@ function createWait(open: () => Backend, settings: Settings): Cluster['waitFor']
     const lines = [
       `timed out after ${timeoutMs} ms waiting for ${what}`,
       ...(lastError === undefined ? [] : [`last error: ${messageOf(lastError)}`]),
-      ...(await open().status()).map(describe),
+      ...(await describeProcesses(open())),
       ...(settings.isolation === 'sim' ? [`seed: ${settings.seed}`] : []),
     ]
     throw new Error(lines.join('\n  '), { cause: lastError })
   }
+}
+
+function describeProcesses(backend: Backend): Promise<readonly string[]> {
+  const deadline = { clock: backend.platform.clock, timeoutMs: statusTimeoutMs, attempted: 'status' }
+  return withDeadline(deadline, (signal) => untilAborted(backend.status(), signal)).then(
+    (states) => states.map(describe),
+    (error: unknown) => [`the state of the processes is unknown (${messageOf(error)})`],
+  )
 }
 
 function describe({ name, state, term, commitIndex }: ProcessState): string {

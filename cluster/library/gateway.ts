@@ -1,6 +1,4 @@
 /** An HTTPS port on loopback, with its own CA and kubeconfig, that passes requests to a function. */
-import { mkdtempSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { internalError } from '../../lib/api/meta/status.ts'
 import { readAll } from '../../lib/platform/async/read-all.ts'
 import { formatKubeconfig } from '../../lib/client/index.ts'
@@ -8,6 +6,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { joinConnections } from '../../lib/platform/connections/join-connections.ts'
 import type { HttpHandler, HttpRequest, HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
+import { createOwnedDirectory, findAbandoned } from '../../lib/platform/node/owned-directories.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { Gateway, Send } from './backend.ts'
 
@@ -72,7 +71,8 @@ export async function openGateway(
     certificateAuthority: ca.certificate,
     kubeconfigPath: () => {
       if (directory === undefined) {
-        directory = mkdtempSync(`${tmpdir()}/skedia-`)
+        for (const path of findAbandoned('kubeconfig')) files.removeTree(path)
+        directory = createOwnedDirectory('kubeconfig')
         files.write(`${directory}/kubeconfig`, kubeconfig, { mode: 0o600 })
       }
       return `${directory}/kubeconfig`

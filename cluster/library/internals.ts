@@ -8,5 +8,5 @@ export interface ClusterInternals extends Pick<Backend, 'platform' | 'send' | 't
   readonly settings: Settings
 }
 
-/** By `Cluster`. */
+/** The keys are the objects that `startCluster()` returns. */
 export const clusterInternals = new WeakMap<object, ClusterInternals>()

@@ -23,3 +23,7 @@ t.test('a value in Windows-1252 is refused, and a comment is not', async (t) => 
 t.test('an error names a no-break space', async (t) => {
   t.throws(() => read(t, manifest.replace('kind: ', 'kind:\u00a0')), /line 2 has a no-break space/)
 })
+
+t.test('an extension may be in upper case', async (t) => {
+  t.equal(readManifests([t.testdir({ 'A.YAML': manifest, 'b.Yml': manifest })]).length, 2)
+})

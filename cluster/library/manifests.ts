@@ -1,7 +1,7 @@
 /** Reads manifests and applies them, as `kubectl apply --server-side --force-conflicts -f` does. */
 import { isUtf8 } from 'node:buffer'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
 import type { Resource } from '../../lib/api/kind.ts'
@@ -15,6 +15,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { decodeText } from '../../lib/platform/encoding/text-encoding.ts'
 import type { ApiClient } from './clients/types.ts'
 import { toApiFields } from './foreign-objects.ts'
+import { type RenderOptions, rendererOf, runRenderer } from './renderers.ts'
 import type { Cluster, Manifest } from './types.ts'
 
 export type NamedObject = ApiObject & { readonly metadata: { readonly name: string } }
@@ -24,16 +25,39 @@ const nestingMax = 1000
 const firstKinds = ['Namespace', customResourceDefinitions.kind]
 
 /** @throws Error that names the invalid file and document */
-export function readManifests(manifests: readonly Manifest[]): readonly NamedObject[] {
+export function readManifests(
+  manifests: readonly Manifest[],
+  options: RenderOptions = {},
+): readonly NamedObject[] {
   return manifests.flatMap((manifest) => {
-    const path = manifest instanceof URL ? fileURLToPath(manifest) : manifest
-    return typeof path === 'string' ? filesAt(path).flatMap(readFile) : objectsOf(manifest)
+    const path = pathOf(manifest)
+    if (path === undefined) return objectsOf(manifest)
+    const command = rendererOf(path, options)
+    if (command === undefined) return filesAt(path).flatMap(readFile)
+    return parseManifests(runRenderer(command), command.join(' ')).filter(isInstalled)
   })
 }
 
+/**
+ * The path that a string or URL names, or else undefined. A URL may be one of jsdom, which is not an instance
+ * of Node's class.
+ */
+export function pathOf(manifest: unknown): string | undefined {
+  if (typeof manifest === 'string') return manifest
+  return Object.prototype.toString.call(manifest) === '[object URL]'
+    ? fileURLToPath(String(manifest))
+    : undefined
+}
+
+/** Helm's hooks for other occasions are left out, and so are hook Jobs, which would run no process. */
+function isInstalled({ kind, metadata }: NamedObject): boolean {
+  const hook = metadata.annotations?.['helm.sh/hook']
+  return hook === undefined || (hook.includes('install') && kind !== 'Job' && kind !== 'Pod')
+}
+
 function filesAt(path: string): readonly string[] {
-  if (!statSync(path).isDirectory()) return [path]
-  const names = readdirSync(path).filter((name) => /\.(ya?ml|json)$/.test(name))
+  if (!statSync(resolve(path)).isDirectory()) return [path]
+  const names = readdirSync(path).filter((name) => /\.(ya?ml|json)$/i.test(name))
   if (names.length === 0)
     throw new Error(`cannot read manifests from ${path}: it has no .yaml, .yml or .json file`)
   return names.sort().map((name) => join(path, name))
@@ -92,7 +116,7 @@ export async function applyObjects(
   for (const object of objects.filter((object) => !isFirst(object))) await applyObject(client, object)
 }
 
-/** Whether other objects may need it to exist. */
+/** Whether other objects may depend on this one. */
 export function isFirst({ kind }: NamedObject): boolean {
   return firstKinds.includes(kind)
 }

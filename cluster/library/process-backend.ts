@@ -2,8 +2,7 @@
  * `isolation: 'process'`: runs `skedia up --ephemeral` as a child and controls it through the supervisor's
  * API.
  */
-import { mkdtempSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { setMaxListeners } from 'node:events'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { createApiClient } from '../../lib/client/index.ts'
@@ -16,51 +15,70 @@ import type { ClusterStatus } from '../supervisor/cluster-status.ts'
 import { requireControl } from '../supervisor/control-client.ts'
 import { type EphemeralCluster, startEphemeralCluster } from '../lifecycle/ephemeral-cluster.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
-import { sleep } from '../../lib/platform/clock.ts'
+import { sleep, withDeadline } from '../../lib/platform/clock.ts'
+import { requireRealIo } from '../../lib/platform/node/mocks.ts'
+import { createOwnedDirectory } from '../../lib/platform/node/owned-directories.ts'
 import { packageLoaderOptions } from '../../lib/platform/node/package-loaders.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { type Backend, sendOver } from './backend.ts'
-import { claimPortBlock, exclusively } from './port-block.ts'
+import { exclusively, startOnFreePorts } from './port-block.ts'
 import type { Settings } from './settings.ts'
+import { startError } from './start-error.ts'
 import type { ProcessState } from './types.ts'
 
 const connectTimeoutMs = 10_000
 const imagesTimeoutMs = 30 * 60_000
+/** `skedia up` gets this long to report its own timeout, because it can name what was not ready. */
+const reportMs = 5_000
 
 export async function startProcessBackend(settings: Settings): Promise<Backend> {
   if (process.platform === 'win32')
     throw new Error('Skedia cannot start a cluster on native Windows: run the tests in WSL2')
   const platform = createNodePlatform({ component: 'library', logLevel: 'silent' })
-  const ports = await claimPortBlock(platform)
-  const dir = mkdtempSync(`${tmpdir()}/skedia-`)
-  const backup = `${dir}.tar`
-  const config = `${dir}.json`
-  const lines: string[] = []
-  let running: EphemeralCluster | undefined
-  const stop = async (): Promise<void> => {
-    await running?.stop()
-    await ports.release()
+  await requireRealIo(platform)
+  const deadline = {
+    timeoutMs: settings.timeoutMs + reportMs,
+    attempted: 'skedia up',
+    parent: settings.signal,
   }
+  const { started, release } = await withDeadline({ clock: platform.clock, ...deadline }, (signal) => {
+    const start = () =>
+      startOnFreePorts(platform, (basePort) => launch(platform, { ...settings, signal }, basePort))
+    // Real nodes use the first free address range, so concurrent starts would pick the same one.
+    return settings.runtime === 'runc' ? exclusively(platform, signal, start) : start()
+  }).catch((error: unknown) => Promise.reject(settings.signal?.aborted ? error : startError(error, settings)))
+  const stop = (): Promise<void> => started.stop().finally(release)
   try {
-    const { members, apiservers, nodes, runtime } = settings
-    const timeout = Math.ceil(settings.timeoutMs / 1000)
-    const values = {
-      name: `test-${ports.basePort}`,
-      members,
-      apiservers,
-      nodes,
-      runtime,
-      timeout,
-      'volume-type': settings.volumeType,
-      'base-port': ports.basePort,
-    }
-    const flags = Object.entries(values).map(([flag, value]) => `--${flag}=${value}`)
-    if (settings.machines) flags.push(`--machines=${settings.machines}`)
-    if (settings.kubernetesVersion) flags.push(`--kubernetes-version=${settings.kubernetesVersion}`)
-    for (const [gate, isOn] of Object.entries(settings.featureGates))
-      flags.push(`--feature-gates=${gate}=${isOn}`)
+    if (settings.runtime === 'runc') await loadImages(platform, started.dir, settings)
+    return connect(platform, started, stop)
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+async function launch(platform: Platform, settings: Settings, basePort: number): Promise<EphemeralCluster> {
+  const { members, apiservers, nodes, runtime, signal } = settings
+  const values = {
+    name: `test-${basePort}`,
+    members,
+    apiservers,
+    nodes,
+    runtime,
+    timeout: Math.ceil(settings.timeoutMs / 1000),
+    'volume-type': settings.volumeType,
+    'base-port': basePort,
+  }
+  const flags = Object.entries(values).map(([flag, value]) => `--${flag}=${value}`)
+  if (settings.machines) flags.push(`--machines=${settings.machines}`)
+  if (settings.kubernetesVersion) flags.push(`--kubernetes-version=${settings.kubernetesVersion}`)
+  for (const [gate, isOn] of Object.entries(settings.featureGates))
+    flags.push(`--feature-gates=${gate}=${isOn}`)
+  const dir = createOwnedDirectory('cluster')
+  const [backup, config] = [`${dir}.tar`, `${dir}.json`]
+  try {
     if (settings.from) {
       await settings.from.save(backup)
       flags.push(`--restore=${backup}`)
@@ -69,25 +87,16 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
       platform.files.write(config, configOf(settings), { mode: 0o600 })
       flags.push(`--config=${config}`)
     }
-    const { signal } = settings
-    const onLine = (line: string): void => void lines.push(line)
-    const start = () =>
-      startEphemeralCluster(platform, { skedia: skediaCommand(), dir, flags, signal, onLine })
-    // Real nodes use the first free address range, so concurrent starts would pick the same one.
-    running = await (runtime === 'runc' ? exclusively(platform, settings.timeoutMs, start) : start())
-    if (runtime === 'runc') await loadImages(platform, dir, settings)
-    return connect(platform, running, stop)
+    return await startEphemeralCluster(platform, { skedia: skediaCommand(), dir, flags, signal })
   } catch (error) {
-    await stop()
     if (!platform.files.exists(clusterPaths(dir).clusterFile)) platform.files.removeTree(dir)
-    if (running || lines.length === 0 || settings.signal?.aborted) throw error
-    throw new Error(`the cluster did not start; output of skedia up:\n${lines.join('\n')}`, { cause: error })
+    throw error
   } finally {
     for (const path of [backup, config]) platform.files.remove(path)
   }
 }
 
-/** A relative path in a configuration file would count from that file. */
+/** Makes paths absolute, because `skedia up` would resolve them against the configuration file. */
 function configOf({ extraArgs }: Settings): string {
   return JSON.stringify({ extraArgs }, (flag, value: unknown) =>
     /(file|config|dir|path)$/.test(flag) && typeof value === 'string' && /^[^-~]/.test(value)
@@ -98,7 +107,9 @@ function configOf({ extraArgs }: Settings): string {
 
 async function loadImages({ processes }: Platform, dir: string, { images, signal }: Settings): Promise<void> {
   if (images.length === 0) return
-  const paths = images.map((image) => (typeof image === 'string' ? resolve(image) : fileURLToPath(image)))
+  const paths = images.map((image) =>
+    resolve(typeof image === 'string' ? image : fileURLToPath(String(image))),
+  )
   const [command, ...args] = [...skediaCommand(), 'image', 'load', `--dir=${dir}`, ...paths]
   const { code, stderr } = await processes.run({
     command,
@@ -115,7 +126,14 @@ function skediaCommand(): readonly [string, ...string[]] {
   const root = /\/bundle\/[^/]+$/.test(import.meta.url) ? '../..' : '../../..'
   const entry = fileURLToPath(new URL(`${root}/bin/skedia.js`, import.meta.url))
   // The servers must not inherit the test runner's loaders, debugger or coverage settings.
-  return ['env', '-u', 'NODE_V8_COVERAGE', `NODE_OPTIONS=${packageLoaderOptions()}`, process.execPath, entry]
+  return [
+    '/usr/bin/env',
+    '-u',
+    'NODE_V8_COVERAGE',
+    `NODE_OPTIONS=${packageLoaderOptions()}`,
+    process.execPath,
+    entry,
+  ]
 }
 
 function connect(platform: Platform, { cluster, dir }: EphemeralCluster, stop: () => Promise<void>): Backend {
@@ -125,6 +143,8 @@ function connect(platform: Platform, { cluster, dir }: EphemeralCluster, stop: (
   const client = createApiClient(platform, { servers: [endpointOf(cluster)], tls, userAgent: 'skedia' })
   const { kubeconfig } = clusterPaths(dir)
   const closed = new AbortController()
+  // Every pending `sleep` listens to it.
+  setMaxListeners(0, closed.signal)
   const { certificateAuthority } = tls
   const admin = platform.network.httpClient({ tls, connectTimeoutMs })
   const anonymous = platform.network.httpClient({ tls: { certificateAuthority }, connectTimeoutMs })
@@ -157,7 +177,7 @@ function connect(platform: Platform, { cluster, dir }: EphemeralCluster, stop: (
   }
 }
 
-/** A test runner prints only the message. */
+/** Adds the reason to the error's message, because a test runner prints no other field. */
 function explain(error: unknown): never {
   if (error instanceof CliError && error.found) error.message += `: ${error.found}`
   throw error

@@ -4,7 +4,7 @@ import { isOfKind } from '../../lib/faults/active/fault-target.ts'
 import type { Backend } from './backend.ts'
 import type { Snapshot } from './snapshot.ts'
 
-/** The controllers and schedulers restart, so that nothing of what they remember outlives the reset. */
+/** The controllers and schedulers restart, so that their caches and queues do not outlive the reset. */
 export async function resetCluster(backend: Backend, { objects }: Snapshot): Promise<void> {
   const writers = (await backend.status())
     .map(({ name }) => name)

@@ -29,7 +29,7 @@ export function startSimBackend(settings: Settings): Backend {
   const takeStep = (): Promise<void> => {
     const idleMs = Math.min(...Array.from(longSleeps, ({ endMs }) => endMs)) - renewalsMs - world.nowMs
     if (longSleeps.size === 0 || idleMs <= stepMs) return world.run(stepMs)
-    // Results are delivered between steps, and that of another call must not wait for the sleep.
+    // Results are delivered between steps, so the skip ends as soon as another call settles.
     isInterrupted = false
     const startMs = world.nowMs
     return world

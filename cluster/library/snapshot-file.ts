@@ -1,4 +1,4 @@
-/** Stores a snapshot in the format of `skedia backup`. It has no keys, so each cluster creates its own. */
+/** Stores a snapshot in the format of `skedia backup`. The file has no private keys. */
 import { dirname } from 'node:path'
 import { type KubernetesVersion, latestVersion, type Switches } from '../../lib/api/features.ts'
 import { readBackup, writeBackup } from '../state/backup/backup-file.ts'
@@ -43,7 +43,7 @@ export async function writeSnapshotFile(path: string, { objects, origin }: Conte
   }
 }
 
-/** Also reads any backup. @throws Error */
+/** Reads a saved snapshot, or a file of `skedia backup`. @throws Error */
 export async function readSnapshotFile(path: string): Promise<Contents> {
   const platform = createNodePlatform({ component: 'library', logLevel: 'silent' })
   const { cluster, snapshot } = await readBackup(platform, path).catch((cause: Error) => {
@@ -57,7 +57,7 @@ export async function readSnapshotFile(path: string): Promise<Contents> {
   }
 }
 
-/** A restore takes only the shape and the settings from it. */
+/** The `cluster.json` of the backup. A restore takes only the shape and the settings from that file. */
 function definitionOf(origin: Origin, createdAt: string): ClusterFile {
   const { kubernetesVersion, featureGates, nodes } = origin
   return planCluster({

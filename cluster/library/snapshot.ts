@@ -1,8 +1,9 @@
 /** A cluster's objects at one moment: in memory, or as a backup file without keys. */
 import { resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { latestVersion } from '../../lib/api/features.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import type { KeyValues } from '../../store/snapshot-file/snapshot-keys.ts'
+import { pathOf } from './manifests.ts'
 import type { Origin } from './snapshot-file.ts'
 import type { ClusterSnapshot, SnapshotSource } from './types.ts'
 
@@ -20,10 +21,10 @@ export class Snapshot implements ClusterSnapshot {
   }
 }
 
-/** Verifies a whole file. @throws Error if it is damaged; TypeError */
+/** A file is read and verified in full. @throws Error if it is damaged; TypeError */
 export async function openSnapshot(source: SnapshotSource): Promise<Snapshot> {
   if (source instanceof Snapshot) return source
-  if (typeof source !== 'string' && !(source instanceof URL))
+  if (pathOf(source) === undefined)
     throw new TypeError(`expected the result of cluster.snapshot() or the path of a file, found ${source}`)
   const { objects, origin } = await (await import('./snapshot-file.ts')).readSnapshotFile(absolute(source))
   return new Snapshot(objects, origin)
@@ -36,6 +37,6 @@ export function requireCompatible({ origin }: Snapshot, settings: Origin): void 
     throw new RangeError(`cannot use a snapshot of Kubernetes ${saved} in a cluster of ${own}`)
 }
 
-function absolute(path: string | URL): string {
-  return path instanceof URL ? fileURLToPath(path) : resolve(path)
+function absolute(path: SnapshotSource): string {
+  return resolve(defined(pathOf(path), 'a path or a URL'))
 }

@@ -2,6 +2,7 @@
 import { nodes } from '../../lib/api/core/node.ts'
 import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
+import { requireRealTimers } from '../../lib/platform/node/mocks.ts'
 import type { Backend } from './backend.ts'
 import { createCluster } from './cluster.ts'
 import { readManifests } from './manifests.ts'
@@ -19,7 +20,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
 }
 
 export async function openCluster(settings: Settings): Promise<{ cluster: Cluster; backend: Backend }> {
-  const objects = readManifests(settings.manifests)
+  requireRealTimers({ isVirtual: settings.isolation === 'sim' })
+  const objects = readManifests(settings.manifests, settings)
   settings.signal?.throwIfAborted()
   const backend = await startBackend(settings)
   const cluster = createCluster(backend, settings)

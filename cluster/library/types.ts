@@ -10,7 +10,7 @@ import type {
   Invariant,
 } from './clients/types.ts'
 
-/** An object, or the path of a YAML or JSON file or of a directory of such files. */
+/** An object, or the path of a YAML or JSON file, a directory of those, a kustomization or a Helm chart. */
 export type Manifest = string | URL | AnyObject | Readonly<Record<string, unknown>>
 
 export type KubernetesVersion = '1.33' | '1.34' | '1.35' | '1.36'
@@ -57,8 +57,8 @@ export interface ClusterOptions {
   /** `fake` (default) simulates pods. `runc` needs Linux and `isolation: 'process'`. */
   readonly runtime?: 'fake' | 'runc'
   /**
-   * What claims get. Default `directory`. The faults `power-cut`, `full-disk` and `bit-flip` need `disk`,
-   * which needs root and `runtime: 'runc'`.
+   * The storage of each PersistentVolumeClaim. Default `directory`. The faults `power-cut`, `full-disk` and
+   * `bit-flip` need `disk`, which needs root and `runtime: 'runc'`.
    */
   readonly volumeType?: 'directory' | 'disk'
   /** OCI layouts or `docker save` archives, which are loaded before the manifests are applied. */
@@ -96,7 +96,7 @@ export interface ProcessState {
   readonly state: string
   /** Set for the scheduler and the controller-manager that lead. */
   readonly isLeading?: boolean | undefined
-  /** Set while it, or its machine, is cut off. */
+  /** Set while the process, or its machine, is cut off. */
   readonly isCut?: boolean | undefined
   /** Set for store members that respond. */
   readonly term?: number | undefined
@@ -119,7 +119,9 @@ export interface Faults {
   powerOff(target: string): Promise<void>
   /** Like `powerOff`, and its volumes lose what was not synced. It needs `volumeType: 'disk'`. */
   powerCut(target: string): Promise<void>
-  /** Ends the kills, pauses and losses of power that keep it from running, also those of its machine. */
+  /**
+   * Ends the kills, pauses and losses of power that keep the target from running, also those of its machine.
+   */
   start(name: string): Promise<void>
   /** SIGSTOP, until `resume` or `heal`. @returns the name of what it hit */
   pause(target: string): Promise<string>

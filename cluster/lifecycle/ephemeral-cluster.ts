@@ -1,40 +1,56 @@
 /** Runs `skedia up --ephemeral` as a child. That cluster removes itself even if its parent is killed. */
+import { CliError, describeError } from '../../lib/component/cli-error.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ChildProcess } from '../../lib/platform/processes.ts'
 import { untilAborted } from '../../lib/platform/async/signals.ts'
 import { clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
+import { errorFrom } from '../supervisor/control-client.ts'
 
 export interface EphemeralOptions {
   /** The command line that runs `skedia`. */
   readonly skedia: readonly [string, ...string[]]
   /** A directory for this cluster alone, which `stop` removes. */
   readonly dir: string
-  /** Further flags of `up`. */
+  /** Further flags of `up`. Paths in them must be absolute. */
   readonly flags: readonly string[]
   readonly signal?: AbortSignal | undefined
-  /** Receives each line that `up` prints. */
-  readonly onLine?: (line: string) => void
 }
 
 export interface EphemeralCluster extends FoundCluster {
   stop(): Promise<void>
 }
 
+/** A line of `skedia up --json`. */
+interface UpEvent {
+  readonly type: string
+  readonly missing?: readonly string[]
+  readonly reasons?: Readonly<Record<string, string>>
+  readonly timedOut?: boolean
+}
+
 /** The supervisor is killed if it has not removed the cluster within this time. */
 const stopTimeoutMs = 30_000
 
-/** Resolves when the cluster is Ready. @throws Error with the reason, after removing the cluster */
+/**
+ * Resolves when the cluster is Ready.
+ * @throws CliError with the whole reason in its message, after removing the cluster
+ */
 export async function startEphemeralCluster(
   { clock, files, processes }: Pick<Platform, 'clock' | 'files' | 'processes'>,
-  { skedia: [command, ...leading], dir, flags, signal, onLine }: EphemeralOptions,
+  { skedia: [command, ...leading], dir, flags, signal }: EphemeralOptions,
 ): Promise<EphemeralCluster> {
-  const commandOf = (...args: readonly string[]) => ({ command, args: [...leading, ...args, `--dir=${dir}`] })
+  // The caller may delete its working directory, and a process cannot start in a deleted one.
+  const commandOf = (...args: readonly string[]) => ({
+    command,
+    args: [...leading, ...args, `--dir=${dir}`],
+    cwd: '/',
+  })
   const child = await processes.spawn(commandOf('up', '--ephemeral', '--json', '--quiet', ...flags))
   const stop = async (): Promise<void> => {
     const timer = clock.setTimer(stopTimeoutMs, () => child.kill('SIGKILL'))
-    child.kill('SIGTERM')
+    for (const name of ['SIGTERM', 'SIGCONT']) child.kill(name)
     await child.exited
     timer.cancel()
     // The supervisor removes the directory, unless it was killed or failed early.
@@ -42,7 +58,7 @@ export async function startEphemeralCluster(
     else await processes.run({ ...commandOf('down', '--purge'), timeoutMs: stopTimeoutMs })
   }
   try {
-    await untilAborted(untilReady(child, onLine), signal)
+    await untilAborted(untilReady(child), signal)
     return { dir, cluster: defined(readClusterFile(files, dir), 'the file of a running cluster'), stop }
   } catch (error) {
     await stop()
@@ -50,26 +66,30 @@ export async function startEphemeralCluster(
   }
 }
 
-function untilReady(supervisor: ChildProcess, onLine: EphemeralOptions['onLine']): Promise<void> {
+function untilReady(supervisor: ChildProcess): Promise<void> {
   return new Promise((resolve, reject) => {
-    let lastLine = 'skedia up exited'
-    void supervisor.exited.then(() => reject(new Error(lastLine)))
+    const output: string[] = []
+    void supervisor.exited.then(({ code, signal }) => {
+      const message = [`skedia up exited with ${signal ?? code}`, ...output].join('\n')
+      reject(new CliError({ code: 'E_COMPONENT', message }))
+    })
     supervisor.onLine = (line, stream) => {
-      lastLine = line
-      onLine?.(line)
-      if (stream !== 'stdout' || !line.startsWith('{')) return
-      const event: {
-        type: string
-        message?: string
-        found?: string
-        missing?: string[]
-        reasons?: Record<string, string>
-      } = JSON.parse(line)
-      const { type, missing = [], reasons = {} } = event
-      if (type === 'ready') resolve()
-      if (type === 'error') reject(new Error(`${event.message}: ${event.found}`))
-      if (type === 'degraded')
-        reject(new Error(missing.map((name) => `${name}: ${reasons[name] ?? 'not ready'}`).join('; ')))
+      if (stream !== 'stdout' || !line.startsWith('{')) return void output.push(line)
+      const event: UpEvent = JSON.parse(line)
+      if (event.type === 'ready') resolve()
+      if (event.type === 'degraded' || event.type === 'error') reject(failureOf(event))
     }
   })
+}
+
+function failureOf(event: UpEvent): CliError {
+  if (event.type === 'error') {
+    const error = errorFrom(event)
+    const { code, fixes } = error instanceof CliError ? error : ({ code: 'E_BUG', fixes: [] } as const)
+    return new CliError({ code, fixes, message: describeError(error) })
+  }
+  const { missing = [], reasons = {}, timedOut } = event
+  const causes = missing.map((name) => `${name}: ${reasons[name] ?? 'not ready'}`)
+  const message = [...(timedOut ? ['timed out before the cluster was Ready'] : []), ...causes].join('; ')
+  return new CliError({ code: timedOut ? 'E_TIMEOUT' : 'E_COMPONENT', message })
 }

@@ -19,6 +19,7 @@ import type { Shell } from '../host/shell.ts'
 import { defineAddress } from '../machines/address-change.ts'
 import { removedError } from '../definition/machine-list.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
+import { fullDiskFixes } from '../../lib/component/disk-fixes.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { clusterFlag, withClusterFlag } from '../host/messages/hints.ts'
 import { removeNodes, tryRemoveNodes } from '../network/node-cleanup.ts'
@@ -39,6 +40,11 @@ export interface PreflightOptions {
   readonly onNote: (note: string) => void
   readonly signal: AbortSignal
 }
+
+/** The store refuses writes below this reserve. */
+const reserveMiB = 64
+/** A new member preallocates two segments of its WAL. */
+const memberMiB = 16
 
 /** Writes `cluster.json`. The caller has locked the directory. @throws CliError */
 export async function defineCluster(
@@ -70,13 +76,14 @@ export async function defineCluster(
       runtime,
       settings,
     })
+    if (existing === undefined) requireSpace(platform, { cluster, dir })
     if (conflict)
       options.onNote(
         `port ${conflict.port} for ${conflict.name} is held by ${conflict.holder}; using ports from ${cluster.basePort}`,
       )
     for (const command of before ? pendingNodeCommands(before, cluster) : [])
       options.onNote(`a registered node cannot make this change itself; run: ${command}`)
-    // Before the file changes, because nothing else records the old network.
+    // This precedes the write of cluster.json, which is the only record of the old network.
     if (existing?.network && JSON.stringify(existing.network) !== JSON.stringify(cluster.network))
       await removeOldNetwork(options, existing, cluster)
     return cluster
@@ -95,7 +102,7 @@ export async function defineCluster(
   try {
     rememberCluster(shell, platform.files, { dir, cluster })
   } catch (error) {
-    // `--dir` is the way out of a home directory that cannot be written.
+    // A user whose home directory is read-only must still be able to start a cluster with `--dir`.
     if (!(error instanceof FilesError)) throw error
     options.onNote(`other commands need --dir to find this cluster: ${error.message}`)
   }
@@ -105,7 +112,27 @@ export async function defineCluster(
   return { cluster, existing }
 }
 
-/** Simulated pods are the way out of a network that does not work, so no leftover of it may block them. */
+/** A new store would start without this space, and then refuse every write. @throws CliError E_DISK_FULL */
+function requireSpace({ spaceAt }: ClusterPlatform, { cluster, dir }: FoundCluster): void {
+  const members = processesOfKind(cluster, 'store').length
+  const neededMiB = reserveMiB + members * memberMiB
+  const freeMiB = Math.floor((spaceAt(clusterPaths(dir).data)?.freeBytes ?? Infinity) / 2 ** 20)
+  if (members === 0 || freeMiB > neededMiB) return
+  throw new CliError({
+    code: 'E_DISK_FULL',
+    message: `not enough disk space in ${dir}`,
+    found: `${freeMiB} MiB are free, and the store needs more than ${neededMiB} MiB`,
+    fixes: [
+      { command: 'skedia up --dir /path/with/space', why: 'use another directory' },
+      ...fullDiskFixes(dir),
+    ],
+  })
+}
+
+/**
+ * A user whose node network is broken switches to simulated pods. That switch must succeed, so in that case a
+ * part of the old network that cannot be removed is only reported.
+ */
 async function removeOldNetwork(
   { platform, dir, onNote }: PreflightOptions,
   old: ClusterFile,
@@ -116,7 +143,9 @@ async function removeOldNetwork(
     onNote([`could not remove ${text}`, ...fixes.map(({ command }) => command)].join(' · '))
 }
 
-/** The definition to go on from, after what happened while no supervisor ran. */
+/**
+ * Adds the settings of an upgrade that was committed and then interrupted, and checks that the data exists.
+ */
 function continued(
   { platform, dir }: PreflightOptions,
   existing: ClusterFile,
@@ -132,8 +161,10 @@ function continued(
 }
 
 /**
- * A disk that is not mounted looks like a deleted store. An empty one would make the kubelets remove every
- * pod, and its backups would displace the good ones. A member on one of several machines cannot found one.
+ * A disk that is not mounted looks like a deleted store. Starting an empty store would make the kubelets
+ * remove every pod, and backups of the empty store would displace the good ones. A cluster of several
+ * machines needs no check, because a member without data joins the other members and never starts a new
+ * store.
  * @throws CliError E_DATA
  */
 function requireStore(platform: ClusterPlatform, { cluster, dir }: FoundCluster): void {
@@ -159,7 +190,8 @@ function requireStore(platform: ClusterPlatform, { cluster, dir }: FoundCluster)
 }
 
 /**
- * New volumes would be created in the mount point, and hidden when the disk returns. @throws CliError E_DATA
+ * If the disk of the nodes is not mounted, new volumes would be created in its mount point, and be hidden
+ * when the disk returns. @throws CliError E_DATA
  */
 function requireNodes({ files }: ClusterPlatform, { cluster, dir }: FoundCluster): void {
   const { nodes, manifests, restoredNodes } = clusterPaths(dir)

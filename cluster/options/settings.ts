@@ -54,7 +54,7 @@ const defaults: Readonly<Record<string, SettingOptions>> = {
   volumeType: { volumeType: 'directory' },
 }
 
-/** etcd's rule, which the members enforce too. */
+/** An election timeout must span this many heartbeats, as in etcd. The members enforce that too. */
 const heartbeatsPerElectionMin = 5
 
 /**

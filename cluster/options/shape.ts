@@ -6,7 +6,7 @@ import { defaultShape } from '../definition/cluster-plan.ts'
 export interface ShapeOptions {
   /** The number of local control-plane machines. */
   readonly machines?: number | undefined
-  /** The value of `machines` for a new cluster whose components no other option chooses. */
+  /** The default of `machines` for a new cluster, unless another option sets a number of components. */
   readonly defaultMachines?: number | undefined
   /** A restore keeps the local machines of its backup. */
   readonly hasMachines?: true | undefined

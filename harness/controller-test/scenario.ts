@@ -28,15 +28,15 @@ export interface Step extends ScenarioStep {
   readonly unmet?: (state: ClusterState) => string | undefined
 }
 
-const podRulesName = /\.pods\.yaml$/
+const podRulesName = /\.pods\.yaml$/i
 const outputLinesMax = 20
 const webhookRetry = { delayMs: 100, attemptsMax: 300 }
 
 export function readScenario(location: string | URL): readonly Step[] {
-  const path = location instanceof URL ? fileURLToPath(location) : resolve(location)
+  const path = typeof location === 'string' ? resolve(location) : fileURLToPath(location)
   if (!statSync(path).isDirectory()) return withStep([], path)
   return readdirSync(path)
-    .filter((name) => !/^\.|~$|\.(md|txt)$|^kustomization\./.test(name))
+    .filter((name) => !/^\.|~$|\.(md|txt)$|^kustomization\./i.test(name))
     .sort(new Intl.Collator('en', { numeric: true }).compare)
     .map((name) => resolve(path, name))
     .filter((file) => statSync(file).isFile())
@@ -54,10 +54,10 @@ export function stepsOfFiles(files: Readonly<Record<string, string>>): readonly 
 /** A condition belongs to the step before it. */
 function withStep(steps: readonly Step[], path: string): readonly Step[] {
   const name = basename(path)
-  if (!/\.(ya?ml|json)$/.test(name)) return [...steps, scriptStep(path)]
+  if (!/\.(ya?ml|json)$/i.test(name)) return [...steps, scriptStep(path)]
   if (podRulesName.test(name)) return [...steps, { name, run: () => {}, podRules: readPodRules(path) }]
   const objects = readManifests([path])
-  if (!/\.wait\.\w+$/.test(name)) return [...steps, manifestStep(name, objects)]
+  if (!/\.wait\.\w+$/i.test(name)) return [...steps, manifestStep(name, objects)]
   const last = steps.at(-1)
   if (last === undefined || last.podRules)
     throw new TypeError(`${path} must sort after the step that it waits for`)
@@ -66,7 +66,7 @@ function withStep(steps: readonly Step[], path: string): readonly Step[] {
 }
 
 function manifestStep(name: string, objects: readonly NamedObject[]): Step {
-  if (/\.delete\.\w+$/.test(name)) {
+  if (/\.delete\.\w+$/i.test(name)) {
     const run = async (cluster: Cluster): Promise<void> => {
       for (const object of objects)
         await despiteRestarts(cluster, () => deleteObjects(cluster.client, [object]))
@@ -76,8 +76,8 @@ function manifestStep(name: string, objects: readonly NamedObject[]): Step {
   return {
     name,
     objects,
-    converges: /\.converge\.\w+$/.test(name),
-    isBad: /\.bad\.\w+$/.test(name),
+    converges: /\.converge\.\w+$/i.test(name),
+    isBad: /\.bad\.\w+$/i.test(name),
     // No object is applied twice, which would undo what a webhook has done to it at its creation.
     run: async (cluster) => {
       for (const object of objects.toSorted((a, b) => Number(isFirst(b)) - Number(isFirst(a))))

@@ -392,7 +392,7 @@ export class Trial {
     const { exits } = this.#monitor.step
     const { length: faultCount } = this.#injected
     if (observer.failure instanceof InvariantViolation) {
-      const [subject = '', ...details] = observer.failure.message.replace(/^invariant /, '').split('\n')
+      const [subject = '', ...details] = observer.failure.detail.split('\n')
       this.#problems = [{ type: 'invariant', subject, details, revision: observer.checkedRevision }]
     } else if (observer.failure) throw observer.failure
     else if (exits.length > 0 && this.#steps.length === 0 && faultCount === 0)

@@ -6,7 +6,7 @@ import { type ProcessSpec, portOf } from '../../definition/cluster-file.ts'
 import type { HealthStatus } from '../../../lib/component/health-server.ts'
 import { fetchText } from '../../../lib/platform/connections/http-text.ts'
 
-/** On a busy machine, a healthy process can take half a second. */
+/** On a busy machine, a healthy process can take half a second to respond. */
 export const healthTimeoutMs = 2_000
 
 /** Undefined if the process does not respond. */
@@ -53,7 +53,7 @@ export async function actOn(
   }
 }
 
-/** Without a path. */
+/** The origin of a process's health endpoint, without a path. */
 export function healthUrl(spec: ProcessSpec): string {
   return `http://${formatAddress({ host: spec.host, port: portOf(spec, 'health') })}`
 }

@@ -3,7 +3,10 @@ import { codeOf, messageOf } from '../../../lib/platform/assert.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
 import { fullDiskFixes } from '../../../lib/component/disk-fixes.ts'
 
-/** Undefined for any other error. `dir` is on the file system that was written to, if that is known. */
+/**
+ * Turns the error of a full disk into E_DISK_FULL, and returns undefined for any other error.
+ * @param dir a directory on the file system that was written to, if known
+ */
 export function fullDiskError(error: unknown, dir?: string): CliError | undefined {
   if (error instanceof CliError || !isDiskFull(error)) return undefined
   const fixes = fullDiskFixes(dir)
@@ -14,7 +17,8 @@ export function fullDiskError(error: unknown, dir?: string): CliError | undefine
 export function isDiskFull(error: unknown): boolean {
   if (!(error instanceof Error)) return false
   if (['ENOSPC', 'EDQUOT', 'E_DISK_FULL'].includes(codeOf(error) ?? '')) return true
-  // A StoreError with this code can also mean that the store has reached its own quota.
+  // The name matters, because in a StoreError `no-space` can also mean that the store has reached its own
+  // quota.
   if (error.name === 'BackendError' && codeOf(error) === 'no-space') return true
   // LevelDB and other programs pass on only the text of the system's error.
   const isForeign = error.name === 'BackendError' || error.name === 'ProcessError'

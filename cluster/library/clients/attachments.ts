@@ -35,7 +35,9 @@ export class Attachments {
     this.#backend = backend
   }
 
-  /** The same backend, in which controllers are processes and healing includes client faults. */
+  /**
+   * The cluster's backend, extended so that faults can hit controllers, and `heal` also ends client faults.
+   */
   extendedBackend(): Backend {
     const backend = this.#backend
     const faults = this.#controllerFaults()
@@ -100,7 +102,10 @@ export class Attachments {
     this.throwIfViolated()
   }
 
-  /** For `work` that passes through states which no client could have produced. */
+  /**
+   * Checks no invariant during `work`. A reset, for example, passes through states that no client could
+   * cause.
+   */
   async suspendInvariants(work: () => Promise<void>): Promise<void> {
     const observer = this.#observer
     if (observer === undefined) return work()
@@ -144,7 +149,9 @@ export class Attachments {
     return [...(await this.#backend.status()), ...controllers]
   }
 
-  /** The controllers run in the test's process, so no cluster's list can have their faults. */
+  /**
+   * The faults of the user's controllers. The test runs those, so the cluster's own list cannot have them.
+   */
   #controllerFaults(): ActiveFaults {
     return new ActiveFaults(this.#backend.platform.clock, {
       layout: () => ({ processes: [...this.#controllers.keys()], machines: [] }),
@@ -163,7 +170,7 @@ export class Attachments {
   async #close(): Promise<void> {
     for (const controller of this.#controllers.values()) await controller.stop()
     for (const [{ hasFired }, call] of this.#armed) if (!hasFired) warn(`${call} hit no request`)
-    // The test may have left the store without a quorum.
+    // Catching up fails if the test has left the store without a quorum, so a failure is only a warning.
     if (this.#observer)
       await this.#catchUp(this.#observer).catch((error: unknown) =>
         warn(`the invariants may have missed the last writes: ${messageOf(error)}`),

@@ -32,13 +32,13 @@ export interface Write {
   readonly verb: string
   readonly resource: string
   readonly name: string
-  /** Of the object. The response to a deletion may lack the kind. */
+  /** The kind of the object. The response to a deletion may lack the kind. */
   readonly kind: string | undefined
   readonly uid: string | undefined
   readonly canConflict: boolean
   readonly resourceVersion: string | undefined
   readonly deletedUids: readonly string[]
-  /** The newest resourceVersion that the client had been sent before it. */
+  /** The newest resourceVersion that the client had been sent before this write. */
   readonly viewRevision: number
 }
 
@@ -46,7 +46,7 @@ export interface Write {
 export interface SentWrite {
   readonly request: ClientRequest
   readonly body: ApiCall['body']
-  /** `WatchRelay.delivered` at that time. */
+  /** `WatchRelay.delivered` at the time of the write. */
   readonly delivered: ReadonlyMap<string, number>
 }
 
@@ -92,7 +92,7 @@ export class FaultProxy {
   readonly watches = new WatchRelay()
   onRequest: (request: ClientRequest) => void = () => {}
   onWrite: (write: Write, sent: SentWrite) => void = () => {}
-  /** Must stop the client before it returns. */
+  /** Called for an injected crash. The client must have stopped when this function returns. */
   onCrash: () => void = () => {}
   readonly faults: ClientFaults = {
     loseResponse: (write) => this.arm('lose', write),
@@ -140,7 +140,7 @@ export class FaultProxy {
     return fault
   }
 
-  /** An apiserver has a cache for each resource, so those of custom resources can be behind on their own. */
+  /** Serves stale lists. `isCustomOnly` is realistic, because an apiserver has a cache for each resource. */
   makeStale(resourceVersion: string, isCustomOnly: boolean): ArmedFault {
     if (!(Number(resourceVersion) > 0)) throw new TypeError(`invalid resourceVersion ${resourceVersion}`)
     this.watches.stall()
@@ -286,7 +286,7 @@ export class FaultProxy {
     return true
   }
 
-  /** Recognizes a write whose result is no newer than what the client had seen before it. */
+  /** Recognizes a write whose result is no newer than what the client had already seen. */
   #isNoOp(verb: string, { metadata }: ResponseBody, seenRevision: number): boolean {
     const revision = Number(metadata?.resourceVersion)
     if (!(revision > 0) || verb.startsWith('delete')) return false

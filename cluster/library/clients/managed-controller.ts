@@ -20,7 +20,7 @@ export class ManagedController {
     command,
     kubeconfigPath: this.#connection.handle.kubeconfigPath,
   })
-  /** How long it stays down after an injected crash. By default it restarts at once. */
+  /** How long the controller stays down after an injected crash. By default it restarts at once. */
   downtimeMs: number | undefined
   readonly #platform: ClientPlatform
   readonly #connection: OpenConnection
@@ -103,7 +103,7 @@ export class ManagedController {
     return running
   }
 
-  /** Adds a line to its output. */
+  /** Adds a line to the controller's output. */
   log(line: string): void {
     if (this.output.push(line) > outputLinesMax) this.output.splice(0, outputLinesMax / 2)
     this.onOutput(line)

@@ -77,7 +77,7 @@ function objectClient(
   }
 }
 
-/** Without a timeout it asks for bookmarks, so that iteration can resume from a recent resourceVersion. */
+/** A watch without a timeout asks for bookmarks, so that it can resume from a recent resourceVersion. */
 async function openWatch(
   objects: ResourceClient<ApiObject>,
   options: WatchOptions,

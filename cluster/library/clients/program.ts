@@ -13,10 +13,10 @@ import { createControllerContext } from './controller-context.ts'
 import type { ControllerContext } from './types.ts'
 
 export interface RunningProgram {
-  /** Resolves with how it failed, or with undefined after exit code 0. */
+  /** Resolves with how the program failed, or with undefined after exit code 0. */
   readonly exited: Promise<string | undefined>
   kill(): void
-  /** Whether it is using or waiting for a CPU or the disk. Always false without `/proc`. */
+  /** Whether the program is using or waiting for a CPU or the disk. Always false without `/proc`. */
   isBusy(): boolean
 }
 
@@ -24,7 +24,7 @@ export interface Launch {
   /** `{kubeconfig}` is replaced by the path. */
   readonly command: readonly string[]
   readonly kubeconfigPath: string
-  /** In addition to this process's own. */
+  /** Variables in addition to those of this process. */
   readonly environment?: Readonly<Record<string, string>>
   /** A command that replaces itself with the one in its further arguments. */
   readonly wrapper?: readonly string[]
@@ -110,8 +110,8 @@ export function startFunction(
     setTimer: (delayMs, callback) => setTimer(clock, delayMs, callback),
   })
   const exact = guarded(platform.clock)
-  // Faults of the controller's own connection come and go unannounced, so none of its retries may be left
-  // out.
+  // Faults of the controller's own connection come and go unannounced, so a skip of idle time must
+  // not leave out any of the controller's retries.
   const purposes = { exact, polling: exact, liveness: guarded(livenessClock(platform.clock)) }
   const own = { ...platform, clock: { ...exact, purposes } }
   const client = clientOver(own, guardService(owner, { send }).send)

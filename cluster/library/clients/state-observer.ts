@@ -19,13 +19,20 @@ export interface Change {
 
 export class InvariantViolation extends Error {
   override readonly name = 'InvariantViolation'
+  /** The message without its first word, such as `"one leader" was violated …`. */
+  readonly detail: string
+
+  constructor(detail: string, options?: ErrorOptions) {
+    super(`invariant ${detail}`, options)
+    this.detail = detail
+  }
 }
 
 export class StateObserver {
   onChange: (change: Change) => void = () => {}
   /** The first violation, or the error that ended the watch. */
   failure: Error | undefined
-  /** The revision of the last change that was checked, which after a violation is its cause. */
+  /** The revision of the last change that was checked. After a violation, that change caused it. */
   checkedRevision?: number
   revision = 0
   /** While set, no invariant is checked. */
@@ -63,7 +70,7 @@ export class StateObserver {
     })
   }
 
-  /** The mirror has seen all writes so far once `revision` reaches the result. */
+  /** The store's present revision. The mirror has seen all writes so far once `revision` reaches it. */
   async storeRevision(): Promise<number> {
     return (await this.#store.range({ key: allKeys.key })).revision
   }
@@ -110,16 +117,16 @@ export class StateObserver {
   #check(when: string): void {
     for (const [name, invariant] of this.#invariants) {
       if (this.failure || this.isSuspended) return
-      const message = `invariant "${name}" was violated ${when}`
+      const detail = `"${name}" was violated ${when}`
       try {
         const result: unknown = invariant(this.state)
-        if (result === false) this.failure = new InvariantViolation(message)
+        if (result === false) this.failure = new InvariantViolation(detail)
         if (result instanceof Promise) {
           result.catch(() => {})
           this.failure = new TypeError(`invariant "${name}" must be synchronous`)
         }
       } catch (cause) {
-        this.failure = new InvariantViolation(`${message}: ${messageOf(cause)}`, { cause })
+        this.failure = new InvariantViolation(`${detail}: ${messageOf(cause)}`, { cause })
       }
     }
   }

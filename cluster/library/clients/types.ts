@@ -86,7 +86,7 @@ export interface ClientFaults {
 }
 
 export interface ClientRequest {
-  /** Since the connection was opened. */
+  /** The time since the connection was opened. */
   readonly atMs: number
   readonly verb: string
   /** `deployments/status`; empty for discovery and other non-resource requests. */
@@ -99,7 +99,7 @@ export interface ClientRequest {
   readonly error?: string
   /** The fault that was injected into this request. */
   readonly fault?: string
-  /** It writes a ConfigMap or Endpoints object that serves as a leader election lock. */
+  /** The request writes a ConfigMap or Endpoints object that serves as a leader election lock. */
   readonly isLock?: boolean
 }
 
@@ -143,7 +143,7 @@ export interface Controller extends Connection {
     /** Kills the controller after the write took effect and before it sees the response, then restarts it. */
     crashAfter(write?: WriteSelector): ArmedFault
   }
-  /** The most recent lines that it logged. */
+  /** The most recent lines that the controller logged. */
   readonly output: readonly string[]
 }
 

@@ -6,12 +6,12 @@ import type { ByteSource } from '../../../lib/platform/network.ts'
 import { PullSource } from '../../../lib/platform/async/pull-source.ts'
 import type { ArmedFault } from './types.ts'
 
-/** The apiserver also closes a watch that falls too far behind. The client then resumes it. */
+/** A watch with more held events is closed, as the apiserver would close it. The client then resumes it. */
 const heldEventsMax = 10_000
 
 interface Stream {
   readonly resource: string
-  /** It continues from a resourceVersion instead of starting with the current objects. */
+  /** The watch continues from a resourceVersion instead of starting with the current objects. */
   readonly isResumed: boolean
   readonly source: ByteSource
   readonly sink: PullSource

@@ -16,7 +16,10 @@ import type { StoreClient, TxnRequest } from '../../../store/client/index.ts'
 const ownLease =
   /^\/registry\/leases\/(kube-node-lease\/|kube-system\/(kube-controller-manager$|kube-scheduler$|apiserver-))/
 const nodeOrItsLease = /^\/registry\/(?:minions|leases\/kube-node-lease)\/(.+)/
-/** What can make the apiserver refuse a heartbeat, and what the apiservers restore with each of theirs. */
+/**
+ * The keys of objects that can make the apiserver refuse a heartbeat, such as webhooks and roles, and of
+ * those that each apiserver restores periodically, such as the `kubernetes` Service.
+ */
 const heartbeatRules =
   /^\/registry\/((mutating|validating)|clusterrole|role(binding)?s\/kube-|flowschemas|prioritylevel|namespaces\/(kube-|default$)|(services\/\w+|endpointslices)\/default\/kubernetes$)/
 
@@ -63,7 +66,7 @@ export class ChangeObserver {
   #effectOf(key: string, value: Uint8Array | undefined): 'routine' | 'change' | 'disturbance' {
     if (key === 'compact_rev_key') return 'routine'
     const [, node] = nodeOrItsLease.exec(key) ?? []
-    // Whoever plays the kubelet of another node can stop at any time.
+    // A node without a simulated kubelet gets its heartbeats from the test, which can stop at any time.
     if (node !== undefined && (!this.#nodes.has(node) || value === undefined)) return 'disturbance'
     if (!ownLease.test(key)) return heartbeatRules.test(key) ? 'disturbance' : 'change'
     const lease = value && trusted<Lease>(JSON.parse(decodeText(value)))

@@ -26,7 +26,7 @@ export interface Placement {
   readonly isEager?: boolean
   /** Default: short Leases. */
   readonly leaderElection?: ControllerManagerConfig['leaderElection']
-  /** For a kubelet. Without it, no pod waits for its NetworkPolicies. */
+  /** Where a kubelet asks its node's proxy. Without it, no pod waits for its NetworkPolicies. */
   readonly networkPolicyAddress?: Address | undefined
   /** Wraps or replaces each API client. `account` is set for the client of a controller. */
   readonly wrap?: (client: ApiClient, account?: string) => ApiClient

@@ -1,5 +1,6 @@
 /** Locates the clusters on this machine, and selects the one that a command refers to. */
 import { canonicalPath } from '../../../lib/platform/host/canonical-path.ts'
+import { codeOf } from '../../../lib/platform/assert.ts'
 import type { Files } from '../../../lib/platform/files.ts'
 import { mountPointsUnder } from '../../../lib/platform/host/mounts.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
@@ -76,6 +77,23 @@ function indexDirectory(shell: Shell, files: Files): string {
   return `${stateHome(shell, files)}/elsewhere`
 }
 
+/** The files of the index, each with the directory that it names. */
+export function readIndex(
+  shell: Shell,
+  files: Files,
+): readonly { readonly record: string; readonly dir: string }[] {
+  const index = indexDirectory(shell, files)
+  const names = files.exists(index) ? files.list(index).filter((name) => !name.endsWith('.mount')) : []
+  return names.flatMap((name) => {
+    try {
+      return { record: `${index}/${name}`, dir: files.readText(`${index}/${name}`) }
+    } catch (error) {
+      if (codeOf(error) === 'ENOENT') return [] // another cluster has just been created or deleted
+      throw error
+    }
+  })
+}
+
 /** Lets commands find a cluster outside the state directory by name. */
 export function rememberCluster(shell: Shell, files: Files, { dir, cluster }: FoundCluster): void {
   if (dir === canonicalPath(files, `${stateHome(shell, files)}/${cluster.name}`)) return
@@ -90,10 +108,9 @@ export function rememberCluster(shell: Shell, files: Files, { dir, cluster }: Fo
 
 /** A new cluster would be created in the mount point, and hidden when the disk returns. @throws CliError */
 export function requireMountedDisk(shell: Shell, files: Files, dir: string): void {
-  const index = indexDirectory(shell, files)
-  if (files.exists(clusterPaths(dir).clusterFile) || !files.exists(index)) return
-  for (const record of files.list(index).map((name) => `${index}/${name}`)) {
-    if (!files.exists(`${record}.mount`) || files.readText(record) !== dir) continue
+  if (files.exists(clusterPaths(dir).clusterFile)) return
+  for (const { record } of readIndex(shell, files).filter((entry) => entry.dir === dir)) {
+    if (!files.exists(`${record}.mount`)) continue
     const mount = files.readText(`${record}.mount`)
     if (mount === '' || mountPointsUnder(files, '/').includes(mount)) continue
     throw new CliError({
@@ -111,7 +128,7 @@ export function requireMountedDisk(shell: Shell, files: Files, dir: string): voi
 
 /** Reverts `rememberCluster`. */
 export function forgetCluster(shell: Shell, files: Files, { cluster }: FoundCluster): void {
-  for (const name of [cluster.id, `${cluster.id}.mount`])
+  for (const name of [`${cluster.id}.mount`, cluster.id])
     files.remove(`${indexDirectory(shell, files)}/${name}`)
 }
 
@@ -205,15 +222,9 @@ export function findCluster(
 export function allClusters(shell: Shell, files: Files): readonly FoundCluster[] {
   const home = stateHome(shell, files)
   if (!files.exists(home)) return []
-  const others = files.exists(indexDirectory(shell, files)) ? files.list(indexDirectory(shell, files)) : []
-  const dirs = new Set(
-    [
-      ...files.list(home).map((name) => `${home}/${name}`),
-      ...others
-        .filter((name) => !name.endsWith('.mount'))
-        .map((id) => files.readText(`${indexDirectory(shell, files)}/${id}`)),
-    ].map((dir) => canonicalPath(files, dir)),
-  )
+  const own = files.list(home).map((name) => `${home}/${name}`)
+  const others = readIndex(shell, files).map(({ dir }) => dir)
+  const dirs = new Set([...own, ...others].map((dir) => canonicalPath(files, dir)))
   return [...dirs].flatMap((dir) => {
     try {
       const cluster = readClusterFile(files, dir)

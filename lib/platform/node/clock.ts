@@ -1,6 +1,5 @@
 /** Implements `Clock` with Node's timers. */
 import { openSync, readSync } from 'node:fs'
-import { performance } from 'node:perf_hooks'
 import type { Clock } from '../clock.ts'
 import { type CpuWaits, SlowdownMeter } from '../timeouts/slowdown.ts'
 

@@ -14,6 +14,7 @@ import type { Clock } from '../../clock.ts'
 import { type HttpClient, type HttpClientResponse, type Network, NetworkError } from '../../network.ts'
 import { stretched } from '../../timeouts/slowdown.ts'
 import { createNodeClock } from '../clock.ts'
+import { requireRealNextTick } from '../mocks.ts'
 import { codeOf, wrapSocket } from './bytes.ts'
 import { handshakePings } from './handshake-ping.ts'
 import { bodyOf, joinHeaders } from './http-server.ts'
@@ -222,6 +223,7 @@ export function createHttpClient(
   }
   return {
     request: async (call) => {
+      requireRealNextTick()
       followTls()
       const response = http2 && (await http2.request(call))
       if (response) return response
