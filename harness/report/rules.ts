@@ -64,6 +64,8 @@ const rules: ReadonlyMap<string, string> = new Map(
     'disruption budgets': 'The eviction of a ready pod is charged to its PodDisruptionBudget.',
     preconditions:
       "A component's write names the uid or resourceVersion of its object, so that it cannot hit a successor with the same name.",
+    decisions:
+      'An irreversible action belongs to a reconcile, and rests on a state that is no older than that.',
     restart: 'Once the cluster has converged, a restarted component finds nothing to change.',
     'own writes': 'A kubelet never bases an update on a version that it has itself replaced.',
     'hot loop': 'A controller does not repeat a request without pause.',

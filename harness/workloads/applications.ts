@@ -14,6 +14,7 @@ import type { Kind } from '../../lib/api/kind.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 import { imageOf, replicated, templateOf, versions } from './manifests.ts'
+import type { User } from './user.ts'
 import { flag, rarely, type Verb, verb, type Workload } from './workload.ts'
 
 export const collector = 'garbage-collector-controller'
@@ -36,7 +37,7 @@ export function scale<T extends ApiObject>(kind: Kind<T>): Verb {
   )
 }
 
-function withImage(image: string): object {
+export function withImage(image: string): object {
   return { spec: { template: { spec: { containers: [{ name: 'c', image }] } } } }
 }
 
@@ -120,7 +121,7 @@ export const replicationWorkload: Workload = {
   finish: (user) => user.of(horizontalPodAutoscalers).deleteCollection(),
 }
 
-const strategies = {
+export const strategies: Readonly<Record<'surge' | 'shrink' | 'recreate', object>> = {
   surge: { rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } },
   shrink: { rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } },
   recreate: { type: 'Recreate' },
@@ -188,22 +189,24 @@ export function withScriptedRollouts(workload: Workload): Workload {
         await user.patch(deployments, name, withImage(imageOf(2)))
       }),
     },
-    finish: async (user) => {
-      // Races can leave parts of a stuck rollout without an owner, and stale controllers can create more.
-      const kinds = [anyKind(deployments), anyKind(replicaSets), anyKind(pods)]
-      const findStuck = () =>
-        kinds.flatMap((kind) =>
-          user
-            .all(kind)
-            .flatMap(({ metadata: { labels, name } }) =>
-              (labels?.['app'] ?? name).startsWith('stuck-') ? { kind, name } : [],
-            ),
-        )
-      for (let stuck = findStuck(); stuck.length > 0; stuck = findStuck()) {
-        for (const { kind, name } of stuck) await user.delete(kind, name)
-        await user.sleep(8000)
-      }
-    },
+    finish: removeStuckRollouts,
+  }
+}
+
+/** Races can leave parts of a stuck rollout without an owner, and stale controllers can create more. */
+export async function removeStuckRollouts(user: User): Promise<void> {
+  const kinds = [anyKind(deployments), anyKind(daemonSets), anyKind(replicaSets), anyKind(pods)]
+  const findStuck = () =>
+    kinds.flatMap((kind) =>
+      user
+        .all(kind)
+        .flatMap(({ metadata: { labels, name } }) =>
+          (labels?.['app'] ?? name).startsWith('stuck-') ? { kind, name } : [],
+        ),
+    )
+  for (let stuck = findStuck(); stuck.length > 0; stuck = findStuck()) {
+    for (const { kind, name } of stuck) await user.delete(kind, name)
+    await user.sleep(8000)
   }
 }
 

@@ -6,6 +6,7 @@ import {
   deploymentsWorkload,
   withScriptedRollouts,
   jobsWorkload,
+  removeStuckRollouts,
   replicaSetsWorkload,
   replicationWorkload,
   statefulSetsWorkload,
@@ -19,6 +20,7 @@ import {
   importService,
   nodesWorkload,
   schedulingWorkload,
+  taintBriefly,
   volumesWorkload,
 } from './infrastructure.ts'
 import { networkPoliciesWorkload } from './network-policies.ts'
@@ -40,6 +42,7 @@ import {
   podRequestsWorkload,
   subresourcesWorkload,
 } from './requests.ts'
+import { daemonSetRollouts, keepClaims, keepJobs, keepPod } from './second-thoughts.ts'
 import { claimTemplatesWorkload, rolloutVerbs } from './stateful-sets.ts'
 import {
   claimTemplateVariants,
@@ -56,6 +59,10 @@ import { containerVariants, schedulingVariants } from './variants/pods.ts'
 import { quotaVariants, serviceVariants, volumeVariants } from './variants/resources.ts'
 import type { Workload } from './workload.ts'
 
+function withVerbs(workload: Workload, verbs: Workload['verbs']): Workload {
+  return { ...workload, verbs: { ...workload.verbs, ...verbs } }
+}
+
 /** For apiservers alone. Most of these do a controller's or a kubelet's work themselves. */
 export const requestWorkloads: readonly Workload[] = [
   objectsWorkload,
@@ -69,29 +76,25 @@ export const requestWorkloads: readonly Workload[] = [
 
 /** For a cluster with controllers, a scheduler and simulated kubelets. Real clusters get no variants. */
 export const clusterWorkloads: readonly Workload[] = [
-  { ...replicaSetsWorkload, variants: replicaSetVariants },
+  { ...withVerbs(replicaSetsWorkload, { 'keep-pod': keepPod }), variants: replicaSetVariants },
   { ...withScriptedRollouts(deploymentsWorkload), variants: deploymentVariants },
-  {
-    ...statefulSetsWorkload,
-    verbs: { ...statefulSetsWorkload.verbs, ...rolloutVerbs },
-    variants: statefulSetVariants,
-  },
+  { ...withVerbs(statefulSetsWorkload, rolloutVerbs), variants: statefulSetVariants },
   { ...jobsWorkload, variants: jobVariants },
   { ...schedulingWorkload, variants: schedulingVariants },
   { ...containersWorkload, variants: containerVariants },
   withHandOvers(ownershipWorkload),
-  { ...daemonSetsWorkload, variants: daemonSetVariants },
-  { ...volumesWorkload, variants: volumeVariants },
-  { ...nodesWorkload, variants: taintVariants },
   {
-    ...endpointsWorkload,
-    verbs: { ...endpointsWorkload.verbs, import: importService },
-    variants: serviceVariants,
+    ...withVerbs(daemonSetsWorkload, daemonSetRollouts),
+    variants: daemonSetVariants,
+    finish: removeStuckRollouts,
   },
+  { ...volumesWorkload, variants: volumeVariants },
+  { ...withVerbs(nodesWorkload, { 'taint-briefly': taintBriefly }), variants: taintVariants },
+  { ...withVerbs(endpointsWorkload, { import: importService }), variants: serviceVariants },
   { ...quotaWorkload, variants: quotaVariants },
   disruptionWorkload,
   namespacesWorkload,
-  { ...cronJobsWorkload, variants: cronJobVariants },
+  { ...withVerbs(cronJobsWorkload, { 'keep-jobs': keepJobs }), variants: cronJobVariants },
   { ...replicationWorkload, variants: replicationVariants },
   credentialsWorkload,
   certificatesWorkload,
@@ -106,7 +109,7 @@ export const modelWorkloads: readonly Workload[] = [
   outagesWorkload,
   preemptionWorkload,
   customOwnersWorkload,
-  { ...claimTemplatesWorkload, variants: claimTemplateVariants },
+  { ...withVerbs(claimTemplatesWorkload, { 'keep-claims': keepClaims }), variants: claimTemplateVariants },
   networkPoliciesWorkload,
 ]
 

@@ -2,10 +2,16 @@
  * Provisions, attaches, expands and deletes volumes of the model API's CSI driver. Its pods are assigned to
  * nodes without a kubelet, because the simulated kubelet cannot mount such volumes.
  */
+import { nodes } from '../../lib/api/core/node.ts'
+import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
 import { pods } from '../../lib/api/core/pod.ts'
+import { valueAt } from '../../lib/api/meta/json.ts'
 import { csiNodes } from '../../lib/api/storage/csi-node.ts'
+import { uniqueVolumeName } from '../../lib/api/storage/csi-volumes.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
+import type { Write } from '../../lib/client/model/api-backend.ts'
+import type { ObjectLog } from '../../lib/client/model/object-log.ts'
 import { csiClass } from '../checkers/invariants/workload-names.ts'
 import { indexes } from './applications.ts'
 import { claimSpec, templateOf } from './manifests.ts'
@@ -20,6 +26,8 @@ interface ClaimUse {
 }
 
 const driver = 'csi.example.com'
+/** The driver fails all calls for a PersistentVolume with this annotation. */
+const driverDown = 'example.com/driver-down'
 const names = ['csi-a', 'csi-a', 'csi-b']
 const nodeNames = ['csi-1', 'csi-2']
 
@@ -55,18 +63,66 @@ export const csiWorkload: Workload = {
       user.patch(persistentVolumeClaims, name, { spec: { resources: { requests: { storage } } } }),
     ),
     'delete-claim': verb({ name: names }, (user, { name }) => user.delete(persistentVolumeClaims, name)),
+    // The deletion of a volume fails for a while, and an administrator uses that time to retain it.
+    rescue: verb({}, async (user) => {
+      const name = `csi-rescued-${user.serial}`
+      const claim = await user.create(persistentVolumeClaims, name, { spec: claimSpec(csiClass) })
+      const volume = `pvc-${claim.metadata.uid}`
+      await user.sleep(300)
+      await user.patch(persistentVolumes, volume, { metadata: { annotations: { [driverDown]: 'yes' } } })
+      try {
+        await user.delete(persistentVolumeClaims, name)
+        await user.sleep(500)
+      } finally {
+        await user.patch(persistentVolumes, volume, {
+          metadata: { annotations: { [driverDown]: null } },
+          spec: { persistentVolumeReclaimPolicy: 'Retain' },
+        })
+      }
+    }),
+    // As a kubelet does, this reports a volume as mounted until some time after its pod is gone.
+    mount: verb({}, async (user) => {
+      const [claimName, nodeName] = ['csi-mounted', 'csi-1']
+      await user.create(nodes, nodeName, {
+        spec: { taints: [{ key: 'example.com/reserved', effect: 'NoSchedule' }] },
+      })
+      await useClaim(user, { claimName, nodeName, replaces: false })
+      await user.sleep(500)
+      const volumeHandle = `pvc-${user.recall(persistentVolumeClaims, claimName)?.metadata.uid}`
+      await user.patch(
+        nodes,
+        nodeName,
+        { status: { volumesInUse: [uniqueVolumeName({ driver, volumeHandle })] } },
+        'status',
+      )
+      await deleteAllPods(user)
+      await user.sleep(2000)
+      await user.delete(nodes, nodeName)
+    }),
   },
-  // No kubelet ends a graceful deletion.
+  // No kubelet unmounts a volume, or ends a graceful deletion.
   finish: async (user) => {
+    for (const { metadata } of user.all(nodes))
+      if (nodeNames.includes(metadata.name)) await user.delete(nodes, metadata.name)
     for (const { metadata } of user.all(pods))
       if (metadata.deletionTimestamp) await user.delete(pods, metadata.name, { gracePeriodSeconds: 0 })
   },
 }
 
+/** Whether the model's driver fails this request. */
+export function isDriverDown(objects: ObjectLog, { subresource, body }: Write): boolean {
+  if (subresource !== 'storage') return false
+  const volume = objects.get(persistentVolumes, String(valueAt(body, ['request', 'volumeId'])))
+  return volume?.metadata.annotations?.[driverDown] !== undefined
+}
+
+async function deleteAllPods(user: User): Promise<void> {
+  for (const { metadata } of user.all(pods)) await user.delete(pods, metadata.name, { gracePeriodSeconds: 0 })
+}
+
 async function useClaim(user: User, { claimName, nodeName, replaces }: ClaimUse): Promise<void> {
   await user.ensure(persistentVolumeClaims, claimName, { spec: claimSpec(csiClass) })
-  for (const { metadata } of replaces ? user.all(pods) : [])
-    await user.delete(pods, metadata.name, { gracePeriodSeconds: 0 })
+  if (replaces) await deleteAllPods(user)
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName } }]
   await user.create(pods, '', { ...templateOf('user', 1, { nodeName, volumes }) })
 }

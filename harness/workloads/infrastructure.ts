@@ -142,6 +142,26 @@ const taintKey = 'example.com/repair'
 /** Nodes without a kubelet. */
 const bareNodes = ['bare-1', 'bare-2', 'bare-3']
 
+const taint = verb(
+  { node: laterNodes, effect: ['NoExecute', 'NoSchedule', ''] },
+  async (user, { node, effect }) => {
+    const { metadata, spec } = await user.api.resource(nodes).get(node)
+    const others = (spec?.taints ?? []).filter(({ key }) => key !== taintKey)
+    const taints = effect === '' ? others : [...others, { key: taintKey, value: 'disk', effect }]
+    await user.patch(nodes, node, {
+      metadata: { resourceVersion: metadata.resourceVersion },
+      spec: { taints },
+    })
+  },
+)
+
+/** Removes a taint before a brief toleration of it ends. */
+export const taintBriefly: Verb = verb({ node: laterNodes }, async (user, { node }) => {
+  await taint.run(user, { node, effect: 'NoExecute' })
+  await user.sleep(2000)
+  await taint.run(user, { node, effect: '' })
+})
+
 export const nodesWorkload: Workload = {
   name: 'nodes',
   controllers: [
@@ -164,18 +184,7 @@ export const nodesWorkload: Workload = {
         return user.create(replicaSets, name, { spec: replicated(name, 3, { tolerations }) })
       },
     ),
-    taint: verb(
-      { node: laterNodes, effect: ['NoExecute', 'NoSchedule', ''] },
-      async (user, { node, effect }) => {
-        const { metadata, spec } = await user.api.resource(nodes).get(node)
-        const others = (spec?.taints ?? []).filter(({ key }) => key !== taintKey)
-        const taints = effect === '' ? others : [...others, { key: taintKey, value: 'disk', effect }]
-        await user.patch(nodes, node, {
-          metadata: { resourceVersion: metadata.resourceVersion },
-          spec: { taints },
-        })
-      },
-    ),
+    taint,
     cordon,
     scale: scale(replicaSets),
     register: verb({ node: bareNodes }, (user, { node }) =>

@@ -7,7 +7,7 @@ import { templateOf } from './manifests.ts'
 import { verb, type Workload } from './workload.ts'
 
 const names = ['silent-1', 'silent-2', 'silent-3']
-/** It has a zone of its own. */
+/** This is also the name of a second zone. */
 const lateNode = 'late'
 /** Keeps the pods of other workloads away. */
 const reserved = { key: 'example.com/reserved', effect: 'NoSchedule' }
@@ -57,6 +57,20 @@ export const outagesWorkload: Workload = {
         metadata: { resourceVersion: metadata.resourceVersion },
         spec: { taints: [...others, { key: outOfServiceTaint, effect: 'NoExecute' }] },
       })
+    }),
+    // The pod begins to terminate only after its node is back in service.
+    'return-to-service': verb({}, async (user) => {
+      const name = 'repaired'
+      await user.create(nodes, name, {
+        metadata: { labels: { [zoneLabel]: lateNode } },
+        spec: { taints: [reserved, { key: outOfServiceTaint, effect: 'NoExecute' }] },
+      })
+      await user.create(pods, name, {
+        ...templateOf('stranded', 1, { nodeName: name, tolerations: [{ operator: 'Exists' }] }),
+      })
+      await user.sleep(500)
+      await user.patch(nodes, name, { spec: { taints: [reserved] } })
+      await user.delete(pods, name)
     }),
     unregister: verb({ node: names }, (user, { node }) => user.delete(nodes, node)),
     'delete-pod': deletePod,

@@ -24,7 +24,7 @@ import {
   unless,
   type View,
 } from './invariant.ts'
-import { failureActionOf, outcomeProblem, totalOf } from './job-policies.ts'
+import { failureActionOf, indexesOf, outcomeProblem, totalOf } from './job-policies.ts'
 import { ownershipRules, podsOf, surplusProblem } from './pod-owners.ts'
 
 const tracking = 'batch.kubernetes.io/job-tracking'
@@ -39,7 +39,8 @@ const isExternal = ({ spec }: Job): boolean => spec?.managedBy !== undefined
 const isIndexed = ({ spec }: Job): boolean => spec?.completionMode === 'Indexed'
 
 /** Each pod is counted at most once, and nothing that was counted is forgotten. */
-function countingProblem(before: Job, after: Job, { objects, wallMs }: View): Problem {
+function countingProblem(before: Job, after: Job, view: View): Problem {
+  const { objects } = view
   const ever = ownedBy(objects.versions(pods, after.metadata.namespace, 0), after.metadata.uid)
   const [succeeded, failed] = [totalOf(after, 'succeeded'), totalOf(after, 'failed')]
   // As in Kubernetes, an adoption restores the tracking finalizer, so a pod that was counted counts again.
@@ -62,7 +63,7 @@ function countingProblem(before: Job, after: Job, { objects, wallMs }: View): Pr
       succeeded >= totalOf(before, 'succeeded') && failed >= totalOf(before, 'failed'),
       'has forgotten a finished pod',
     ) ??
-    (isEnding(before) ? undefined : outcomeProblem(after, ever, wallMs)) ??
+    (isEnding(before) ? undefined : outcomeProblem(after, ever, view)) ??
     unless(!has(after, 'Complete') || has(after, 'SuccessCriteriaMet'), 'is complete too early') ??
     unless(!has(after, 'Failed') || has(after, 'FailureTarget'), 'has failed too early') ??
     unless(
@@ -74,6 +75,19 @@ function countingProblem(before: Job, after: Job, { objects, wallMs }: View): Pr
   )
 }
 
+/** A work queue, which has no `completions`, starts no pod after its first success. */
+function activeMaxOf(job: Job, view: View): number {
+  const { parallelism = 1, completions, podReplacementPolicy } = job.spec ?? {}
+  const succeeded = totalOf(job, 'succeeded')
+  const terminating = view.lasting(
+    pods,
+    job.metadata.namespace,
+    (pod) =>
+      podReplacementPolicy === 'Failed' && isControlledBy(pod, job) && !isLive(pod) && !isPodTerminal(pod),
+  )
+  return Math.min(parallelism, (completions ?? (succeeded ? 0 : Infinity)) - succeeded) - terminating.length
+}
+
 export const jobInvariant: Invariant = {
   rule: 'A Job runs no more pods than it needs, counts each finished pod exactly once, and ends when its policies say so.',
   safety: [
@@ -83,18 +97,17 @@ export const jobInvariant: Invariant = {
         .owners(jobs, pod)
         .filter((job) => !job.spec?.suspend && !isEnding(job) && !isExternal(job))
       const failures = Number(pod.metadata.annotations?.['batch.kubernetes.io/job-index-failure-count'] ?? 0)
-      // A work queue, which has no `completions`, starts no pod after its first success.
-      const limits = running.map(({ spec, status }) =>
-        Math.min(
-          spec?.parallelism ?? 1,
-          (spec?.completions ?? (status?.succeeded ? 0 : Infinity)) - (status?.succeeded ?? 0),
-        ),
-      )
+      const index = Number(pod.metadata.annotations?.['batch.kubernetes.io/job-completion-index'])
+      const limits = running.map((job) => activeMaxOf(job, view))
       return (
         unless(running.length > 0, 'was created for a Job that is not running') ??
         unless(
           running.some(({ spec }) => failures <= (spec?.backoffLimitPerIndex ?? 0)),
           'retries its index too often',
+        ) ??
+        unless(
+          running.some(({ status }) => !indexesOf(status?.completedIndexes).includes(index)),
+          'repeats an index that has succeeded',
         ) ??
         surplusProblem(change, view, Math.max(...limits))
       )
@@ -186,10 +199,8 @@ export const cronJobInvariant: Invariant = {
       const isKnown = record && [record, change].every((each) => view.isKnown(each, termOf(change)))
       return unless(!isKnown, 'repeats a run that its leader has recorded')
     }),
-    onCreate(jobs, (job, view, { atMs }) => {
+    onCreate(jobs, (job, view) => {
       const dueMs = scheduledMsOf(job)
-      const horizonMs = view.objects.changes.findLast(({ revision }) => revision <= view.horizon)?.atMs ?? 0
-      const decidedMsMin = view.wallMs - (atMs - horizonMs)
       const owners = view.owners(cronJobs, job).filter((each) => isLive(each) && !each.spec?.suspend)
       const running = view.lasting(
         jobs,
@@ -204,7 +215,7 @@ export const cronJobInvariant: Invariant = {
           'is not due',
         ) ??
         unless(
-          owners.some((owner) => decidedMsMin <= dueMs + latenessMsMax(owner)),
+          owners.some((owner) => view.horizonWallMs <= dueMs + latenessMsMax(owner)),
           'has missed its starting deadline',
         ) ??
         unless(
@@ -219,7 +230,7 @@ export const cronJobInvariant: Invariant = {
     }),
     onDelete(jobs, (job, view) => {
       const owners = view.owners(cronJobs, job)
-      const isReplaced = owners.some(({ spec }) => spec?.concurrencyPolicy === 'Replace')
+      const isReplaced = !isFinished(job) && owners.some(({ spec }) => spec?.concurrencyPolicy === 'Replace')
       const outcome = has(job, 'Failed') ? 'Failed' : 'Complete'
       const alike = ownedBy(view.all(jobs, job.metadata.namespace), controllerOf(job)?.uid).filter((each) =>
         has(each, outcome),
@@ -228,7 +239,7 @@ export const cronJobInvariant: Invariant = {
         isFinished(job) && owners.some((owner) => countUids(alike) > historyLimitOf(owner, outcome))
       return unless(
         isReplaced || isHistory,
-        `was deleted, although CronJob ${controllerOf(job)?.name} should keep it`,
+        `was deleted, although ${owners.length > 0 ? 'its CronJob should keep it' : 'it belongs to no CronJob'}`,
       )
     }),
     onUpdate(cronJobs, (before, after, { objects }) => {

@@ -93,10 +93,7 @@ export const tokenCleanerInvariant: Invariant = {
   rule: 'A bootstrap token is deleted when it has expired, and not before.',
   safety: [
     onDelete(secrets, (secret, view) =>
-      unless(
-        view.versionsOf(secrets, secret).some((each) => expiryMs(each) <= view.wallMs),
-        'was deleted before it expired',
-      ),
+      unless(expiryMs(secret) <= view.wallMs, 'was deleted before it expired'),
     ),
   ],
   findWork: (objects, wallMs) =>

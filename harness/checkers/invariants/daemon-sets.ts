@@ -6,10 +6,14 @@ import { nodes } from '../../../lib/api/core/node.ts'
 import { isPodActive, isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import { findUntoleratedTaint } from '../../../lib/api/core/taints.ts'
+import { resolveIntOrPercent } from '../../../lib/api/meta/int-or-string.ts'
 import { deepEqual, valueAt } from '../../../lib/api/meta/json.ts'
-import { controllerOf } from '../../../lib/api/meta/owner.ts'
+import { controllerOf, isControlledBy } from '../../../lib/api/meta/owner.ts'
+import type { Persisted } from '../../../lib/api/persisted.ts'
 import type { DaemonSet, Node, Pod } from '../../../lib/api/types.ts'
 import { keyOf } from '../../../lib/client/index.ts'
+import type { ObjectChange } from '../../../lib/client/model/object-log.ts'
+import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
 import {
   countUids,
   firstProblem,
@@ -18,10 +22,20 @@ import {
   onCreate,
   onDelete,
   ownedBy,
+  type Problem,
+  termOf,
   unless,
   type View,
 } from './invariant.ts'
-import { imageOf, ownershipRules, podsOf, surplusProblem, wantedImage } from './pod-owners.ts'
+import {
+  imageOf,
+  isAvailableAt,
+  knownDeletions,
+  ownershipRules,
+  podsOf,
+  surplusProblem,
+  wantedImage,
+} from './pod-owners.ts'
 import { hashOf, hasLostRevision, historyProblem, historyRule } from './revisions.ts'
 
 function targetOf({ spec }: Pod): string {
@@ -70,11 +84,114 @@ function hasGeneration({ metadata }: Pod, set: DaemonSet): boolean {
   return metadata.labels?.['pod-template-generation'] === set.metadata.annotations?.[templateGeneration]
 }
 
+/** The pods of one DaemonSet on one node, in all their recent versions. */
+interface Daemons {
+  /** It is eligible in every recent state. */
+  readonly isWanted: boolean
+  readonly pods: readonly Persisted<Pod>[]
+}
+
+function daemonsOf(view: View, sets: readonly DaemonSet[]): ReadonlyMap<string, Daemons> {
+  const owned = ownedBy(view.all(pods, sets[0]?.metadata.namespace), sets[0]?.metadata.uid).filter(
+    isPodActive,
+  )
+  const names = new Set(view.all(nodes).map(keyOf))
+  return new Map(
+    [...names].map((name) => {
+      const states = view.states(nodes, undefined, name)
+      const isWanted = sets.every((set) =>
+        states.every((node) => isEligible(set, node, ['NoSchedule', 'NoExecute'])),
+      )
+      return [name, { isWanted, pods: owned.filter((pod) => targetOf(pod) === name) }]
+    }),
+  )
+}
+
+const mayBeAvailable = (pod: Pod, sets: readonly DaemonSet[], { wallMs }: View): boolean =>
+  sets.some((set) => isAvailableAt(wallMs, set, pod))
+
+function isSurelyAvailable(pod: Persisted<Pod>, sets: readonly DaemonSet[], view: View): boolean {
+  const isOwn = (state: Pod, set: DaemonSet): boolean =>
+    state.metadata.uid === pod.metadata.uid && isControlledBy(state, set)
+  // The last state of a pod that is being judged for its deletion does not count.
+  const states = view.objects.states(pods, keyOf(pod), view.horizon, view.objects.revision - 1)
+  return states.every((state) =>
+    sets.every(
+      (set) =>
+        state && isOwn(state, set) && isPodActive(state) && isAvailableAt(view.horizonWallMs, set, state),
+    ),
+  )
+}
+
+/** The highest value that a limit has recently had. Percentages are rounded up. */
+function limitOf(
+  sets: readonly DaemonSet[],
+  field: 'maxSurge' | 'maxUnavailable',
+  nodeCount: number,
+): number {
+  const values = sets.map(({ spec }) => spec?.updateStrategy?.rollingUpdate?.[field] ?? 0)
+  return Math.max(1, ...values.map((value) => resolveIntOrPercent(value, nodeCount, true)))
+}
+
+/** A rollout gives up an available pod only within maxUnavailable, and with a surge only for another one. */
+function availabilityProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
+  const sets = view.owners(daemonSets, pod)
+  const daemons = daemonsOf(view, sets)
+  const own = daemons.get(targetOf(pod))
+  if (!own?.isWanted || !isSurelyAvailable(pod, sets, view) || !view.isKnown(change, termOf(change)))
+    return undefined
+  const deleted = knownDeletions(change, view)
+  const isUnserved = ({ isWanted, pods: here }: Daemons): boolean =>
+    isWanted && !here.some((each) => !deleted.has(each.metadata.uid) && mayBeAvailable(each, sets, view))
+  if (sets.every(surgeOf))
+    return unless(!isUnserved(own), 'was the only available pod on its node, despite maxSurge')
+  // Of two pods on a node, Kubernetes keeps the older one, whether or not it is available.
+  if (countUids(own.pods) > 1) return undefined
+  const count = [...daemons.values()].filter(isUnserved).length
+  const limit = limitOf(sets, 'maxUnavailable', daemons.size)
+  sometimes('limits: a DaemonSet reaches a maxUnavailable above one', count === limit && limit > 1)
+  return unless(
+    count <= limit,
+    `leaves ${count} nodes without an available pod, where maxUnavailable is ${limit}`,
+  )
+}
+
+/** A node surges while it has an available old pod, and a new one that is not yet available. */
+function surgeProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
+  const sets = view.owners(daemonSets, pod)
+  const daemons = daemonsOf(view, sets)
+  const isOld = (each: Persisted<Pod>): boolean =>
+    imageOf(each) !== imageOf(pod) && isSurelyAvailable(each, sets, view)
+  const isStarting = (each: Persisted<Pod>): boolean => {
+    const history = view.objects
+      .history(pods, keyOf(each))
+      .filter(({ after }) => after?.metadata.uid === each.metadata.uid)
+    return (
+      hashOf(each) === hashOf(pod) &&
+      history.at(-1)?.after === view.objects.get(pods, keyOf(each)) &&
+      history.slice(0, 1).every((creation) => view.isKnown(creation, termOf(change))) &&
+      history.every(
+        ({ after }) =>
+          after && isPodActive(after) && controllerOf(after) && !mayBeAvailable(after, sets, view),
+      )
+    )
+  }
+  const isSurging = (node: Daemons | undefined): unknown =>
+    node?.isWanted && node.pods.some(isOld) && node.pods.some(isStarting)
+  if (!isSurging(daemons.get(targetOf(pod)))) return undefined
+  const count = [...daemons.values()].filter(isSurging).length
+  const limit = limitOf(sets, 'maxSurge', daemons.size)
+  sometimes('limits: a DaemonSet reaches a maxSurge above one', count === limit && limit > 1)
+  return unless(count <= limit, `makes ${count} nodes surge, where maxSurge is ${limit}`)
+}
+
 export const daemonSetInvariant: Invariant = {
   rule: 'A DaemonSet has one current pod on each eligible node and none elsewhere, and replaces pods within the limits of its strategy.',
   safety: [
     ...ownershipRules(daemonSets),
     historyRule(daemonSets),
+    onCreate(pods, surgeProblem),
+    onDelete(pods, availabilityProblem),
     onCreate(pods, (pod, view, change) => {
       const sets = view.owners(daemonSets, pod)
       const states = view.states(nodes, undefined, targetOf(pod))

@@ -8,8 +8,9 @@ import { findCondition } from '../../../lib/api/meta/conditions.ts'
 import { resolveIntOrPercent } from '../../../lib/api/meta/int-or-string.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
-import type { Deployment, ReplicaSet } from '../../../lib/api/types.ts'
+import type { Deployment, HPAScalingRules, ReplicaSet } from '../../../lib/api/types.ts'
 import {
+  countUids,
   firstProblem,
   type Invariant,
   isLive,
@@ -126,6 +127,14 @@ function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: View):
   return unless(left >= needed, `gave up working pods, leaving ${left} where the rollout must keep ${needed}`)
 }
 
+function oldSetCountMax(deployment: Deployment, view: View): number {
+  const { namespace, uid } = deployment.metadata
+  const isCurrent = (set: ReplicaSet): boolean =>
+    controllerOf(set)?.uid === uid && wantedImage(set) === wantedImage(deployment)
+  const hasCurrent = view.lasting(replicaSets, namespace, isCurrent).length > 0
+  return countUids(ownedBy(view.all(replicaSets, namespace), uid)) - Number(hasCurrent)
+}
+
 function minAvailableOf(deployment: Deployment): number {
   const wanted = replicasOf(deployment)
   return (
@@ -178,13 +187,14 @@ export const deploymentInvariant: Invariant = {
           wantedImage(each) === wantedImage(set) &&
           (each.metadata.creationTimestamp ?? '') <= (set.metadata.creationTimestamp ?? ''),
       )
-      return unless(
-        view
-          .versionsOf(replicaSets, set)
-          .some((each) => replicasOf(each) + (each.status?.replicas ?? 0) === 0) &&
-          (hasOlderTwin ||
-            view.owners(deployments, set).some((each) => wantedImage(each) !== wantedImage(set))),
-        'was deleted while in use',
+      const owners = view.owners(deployments, set)
+      const isOld = hasOlderTwin || owners.some((each) => wantedImage(each) !== wantedImage(set))
+      return (
+        unless(isOld && replicasOf(set) + (set.status?.replicas ?? 0) === 0, 'was deleted while in use') ??
+        unless(
+          owners.some((owner) => oldSetCountMax(owner, view) > (owner.spec?.revisionHistoryLimit ?? 10)),
+          'was deleted within the revisionHistoryLimit',
+        )
       )
     }),
   ],
@@ -205,18 +215,29 @@ export const deploymentInvariant: Invariant = {
     }),
 }
 
+/** The workloads' only policy is a number of pods. A recent step in the other direction adds to it. */
+function stepMaxOf(rules: HPAScalingRules | undefined, isFirstStep: boolean): number {
+  const [policy, ...others] = rules?.policies ?? []
+  if (rules?.selectPolicy === 'Disabled') return 0
+  return isFirstStep && policy?.type === 'Pods' && others.length === 0 ? policy.value : Infinity
+}
+
 export const autoscalerInvariant: Invariant = {
   rule: 'An autoscaler keeps its target between minReplicas and maxReplicas.',
   safety: [
     {
       kind: undefined,
-      check: ({ kind, before, after }, view) => {
+      check: ({ kind, key, before, after, causes }, view) => {
         if (!kind.scale || !before || !after) return undefined
         const replicas = replicasOf(after)
         const [direction, limit] =
           replicas > replicasOf(before)
             ? (['scaleUp', 'minReplicas'] as const)
             : (['scaleDown', 'maxReplicas'] as const)
+        const steps = view.objects
+          .history(kind, key)
+          .filter((each) => each.causes[0]?.origin.author === causes[0]?.origin.author)
+        const step = Math.abs(replicas - replicasOf(before))
         const isAllowed = view
           .all(horizontalPodAutoscalers, after.metadata.namespace)
           .some(
@@ -224,7 +245,7 @@ export const autoscalerInvariant: Invariant = {
               spec?.scaleTargetRef.name === after.metadata.name &&
               replicas >= (spec.minReplicas ?? 1) &&
               replicas <= spec.maxReplicas &&
-              (spec.behavior?.[direction]?.selectPolicy !== 'Disabled' || replicas === spec[limit]),
+              (step <= stepMaxOf(spec.behavior?.[direction], steps.length === 1) || replicas === spec[limit]),
           )
         return unless(isAllowed, `was scaled to ${replicas}, outside the limits of its autoscaler`)
       },

@@ -1,7 +1,10 @@
 /**
  * Invariants judge changes in the log. A component acts on caches, so most of them cannot demand that a write
  * fits the current state. They demand that it fits a *recent* one: a state since the `horizon`, before which
- * everything has reached every cache. Without faults the horizon is a fraction of a second ago.
+ * everything has reached every cache. Without faults the horizon is a fraction of a second ago. For an
+ * irreversible action (`irreversible.ts`), it is never before the beginning of the reconcile.
+ *
+ * A deletion names the version that was judged, so the deleted object itself is judged as it last was.
  */
 import type { Kind } from '../../../lib/api/kind.ts'
 import { trusted } from '../../../lib/api/meta/json.ts'
@@ -9,7 +12,13 @@ import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import type { Identified } from '../../../lib/api/persisted.ts'
 import { type ApiObject, keyOf, objectKey } from '../../../lib/client/index.ts'
 import type { ObservedTerm } from '../../../lib/client/model/api-backend.ts'
-import type { ObjectChange, ObjectLog, Storage, Stored } from '../../../lib/client/model/object-log.ts'
+import {
+  indexAfter,
+  type ObjectChange,
+  type ObjectLog,
+  type Storage,
+  type Stored,
+} from '../../../lib/client/model/object-log.ts'
 import type { Problem } from '../audit/read-checks.ts'
 
 export type { Problem }
@@ -25,6 +34,8 @@ export interface Invariant {
   readonly rule: string
   /** Checked on each change that the component makes. */
   readonly safety: readonly Rule[]
+  /** Checked on each call of a storage driver when it is sent, because no change in the log records it. */
+  readonly checkCall?: (method: unknown, request: unknown, view: View) => Problem
   /** Describes what the component has yet to do. Checked after the faults. */
   readonly findWork?: (objects: ObjectLog, wallMs: number) => Problem
 }
@@ -129,6 +140,13 @@ export class View {
   get horizon(): number {
     this.#horizon ??= this.#findHorizon()
     return this.#horizon
+  }
+
+  /** The component has read its clock at this time or later. */
+  get horizonWallMs(): number {
+    const { changes } = this.objects
+    const horizonMs = changes[indexAfter(changes, this.horizon) - 1]?.atMs ?? 0
+    return this.wallMs - ((changes.at(-1)?.atMs ?? 0) - horizonMs)
   }
 
   /** The recent states of a name, oldest first. Undefined stands for its absence. */

@@ -2,7 +2,7 @@
 import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
 import type { Job, Pod } from '../../../lib/api/types.ts'
-import { countUids, isLive, type Problem, unless } from './invariant.ts'
+import { countUids, isLive, type Problem, unless, type View } from './invariant.ts'
 
 export function totalOf({ status }: Job, outcome: 'succeeded' | 'failed'): number {
   return (status?.[outcome] ?? 0) + (status?.uncountedTerminatedPods?.[outcome]?.length ?? 0)
@@ -21,7 +21,7 @@ export function failureActionOf({ spec }: Job, { status }: Pod): string | undefi
 }
 
 /** Reads a text such as `0,2-4`. */
-function indexesOf(text: string | undefined): number[] {
+export function indexesOf(text: string | undefined): number[] {
   return (text ? text.split(',') : []).flatMap((range) => {
     const [first = 0, last = first] = range.split('-').map(Number)
     return Array.from({ length: last - first + 1 }, (_, offset) => first + offset)
@@ -45,10 +45,14 @@ function evidentReasons(job: Job): Readonly<Record<string, unknown>> {
 }
 
 /** Judges a new status of a Job that had no outcome. `ever` are all versions of its pods. */
-export function outcomeProblem(job: Job, ever: readonly Pod[], wallMs: number): Problem {
+export function outcomeProblem(job: Job, ever: readonly Pod[], view: View): Problem {
   const { spec, status } = job
+  const deadlineMs =
+    (parseTime(status?.startTime) ?? Infinity) + (spec?.activeDeadlineSeconds ?? Infinity) * 1000
   const evident = evidentReasons(job)
   const { type, reason } = status?.conditions?.find((each) => each.type !== 'Suspended') ?? {}
+  if (type !== 'FailureTarget' && !spec?.suspend && deadlineMs < view.horizonWallMs)
+    return 'goes on despite its activeDeadlineSeconds'
   if (reason === undefined) {
     const missed = Object.keys(evident).find((each) => evident[each])
     return unless(!missed, `goes on despite ${missed}`) ?? failurePolicyProblem(job, ever)
@@ -58,8 +62,7 @@ export function outcomeProblem(job: Job, ever: readonly Pod[], wallMs: number): 
       spec?.template.spec?.restartPolicy === 'OnFailure' &&
       ever.some((pod) => pod.status?.containerStatuses?.[0]?.restartCount),
     CompletionsReached: totalOf(job, 'succeeded') >= (spec?.completions ?? 1),
-    DeadlineExceeded:
-      (parseTime(status?.startTime) ?? 0) + (spec?.activeDeadlineSeconds ?? Infinity) * 1000 <= wallMs,
+    DeadlineExceeded: deadlineMs <= view.wallMs,
     PodFailurePolicy: ever.some((pod) => failureActionOf(job, pod) === 'FailJob'),
   }
   const isSuccess = ['CompletionsReached', 'SuccessPolicy'].includes(reason)

@@ -1,11 +1,12 @@
 /** Checks each change in the log against the API's rules and the invariants of the component that made it. */
 import { valueAt } from '../../../lib/api/meta/json.ts'
-import type { Write } from '../../../lib/client/model/api-backend.ts'
+import { describeWrite, type Write } from '../../../lib/client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { accountOf } from '../../../controllers/accounts.ts'
 import { apiRules } from './api-rules.ts'
 import { invariants } from './catalog.ts'
 import { type Problem, type Rule, unless, View } from './invariant.ts'
+import { type Decision, isIrreversible, isIrreversibleCall } from './irreversible.ts'
 
 export interface MonitorOptions {
   readonly objects: ObjectLog
@@ -14,6 +15,8 @@ export interface MonitorOptions {
   readonly wallMs: () => number
   /** The time on the log's clock before which every change has reached every cache. */
   readonly horizonMs: () => number
+  /** The decision that a write belongs to. */
+  readonly decisionOf?: (write: Write) => Decision | undefined
   readonly violate: (checker: string, message: string) => void
 }
 
@@ -52,24 +55,49 @@ export function preconditionOf({ body, options }: Write, field: 'uid' | 'resourc
   return valueAt(body, ['metadata', field]) ?? valueAt(options, ['preconditions', field])
 }
 
-export function monitorInvariants(options: MonitorOptions): void {
+/** Returns the check of a request that is about to be sent. */
+export function monitorInvariants(options: MonitorOptions): (write: Write) => void {
   const { objects, components, violate } = options
   const general = Object.entries({ ...apiRules, preconditions: [componentRule] })
-  const byAuthor = new Map<string, [string, readonly Rule[]][]>()
+  const byAuthor = new Map<string | undefined, readonly string[]>()
   for (const name of components) {
     const author = accountOf(name) ?? managerAuthor
-    byAuthor.set(author, [...(byAuthor.get(author) ?? []), [name, invariants[name]?.safety ?? []]])
+    byAuthor.set(author, [...(byAuthor.get(author) ?? []), name])
+  }
+  const viewSince = (revision: number): View =>
+    new View(objects, options.wallMs(), () => Math.max(revision, objects.revisionAt(options.horizonMs())))
+  const decidedView = (writes: readonly Write[], subject: string): View => {
+    const revisions = writes.map((write) => options.decisionOf?.(write)?.revision ?? 0)
+    if (revisions.every((revision) => revision === 0))
+      violate('decisions', `${subject}: ${writes[0]?.origin.author} did this outside any reconcile`)
+    return viewSince(Math.min(...revisions))
   }
   objects.onChange((change) => {
-    const view = new View(objects, options.wallMs(), () => objects.revisionAt(options.horizonMs()))
-    for (const [checker, rules] of [...general, ...(byAuthor.get(authorOf(change) ?? '') ?? [])]) {
+    const subject = `at revision ${change.revision}, ${change.kind.kind} ${change.key}`
+    const judge = (checker: string, rules: readonly Rule[], view: View): void => {
       for (const { kind, check } of rules) {
         const problem = kind && kind.storagePath !== change.kind.storagePath ? undefined : check(change, view)
-        if (problem)
-          violate(checker, `at revision ${change.revision}, ${change.kind.kind} ${change.key} ${problem}`)
+        if (problem) violate(checker, `${subject} ${problem}`)
       }
     }
+    const lagging = viewSince(0)
+    for (const [checker, rules] of general) judge(checker, rules, lagging)
+    const author = authorOf(change)
+    const names = byAuthor.get(author) ?? []
+    // A kubelet decides from its own containers, and deletes only pods that are already terminating.
+    const mustBeCurrent = names.length > 0 && author !== 'kubelet' && isIrreversible(change)
+    const view = mustBeCurrent ? decidedView(change.causes, `${subject} changed for good`) : lagging
+    for (const name of names) judge(name, invariants[name]?.safety ?? [], view)
   })
+  return (write) => {
+    if (!isIrreversibleCall(write)) return
+    const [method, request] = ['method', 'request'].map((field) => valueAt(write.body, [field]))
+    const view = decidedView([write], `${describeWrite(write)} calls ${method}`)
+    for (const name of byAuthor.get(write.origin.author) ?? []) {
+      const problem = invariants[name]?.checkCall?.(method, request, view)
+      if (problem) violate(name, `the driver was asked to ${problem}`)
+    }
+  }
 }
 
 /** Undefined if the requests that can have made the change come from different leaders or components. */

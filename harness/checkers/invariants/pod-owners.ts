@@ -45,6 +45,27 @@ function selects({ spec }: Templated, pod: Pod): boolean {
   return matchesLabels(selectorFromLabels(spec?.template?.metadata?.labels), pod.metadata.labels)
 }
 
+/** Whether the pod has been ready for its owner's `minReadySeconds`. */
+export function isAvailableAt(wallMs: number, owner: ApiObject, pod: Pod): boolean {
+  const minReadyMs = Number(valueAt(owner, ['spec', 'minReadySeconds']) ?? 0) * 1000
+  const readyMs = parseTime(podCondition(pod, 'Ready')?.lastTransitionTime) ?? 0
+  return isPodReady(pod) && (minReadyMs === 0 || readyMs + minReadyMs <= wallMs)
+}
+
+/** The uids of the pods whose deletion the author of `change` must know of, including that of `change`. */
+export function knownDeletions(change: ObjectChange<Pod>, view: View): ReadonlySet<string | undefined> {
+  // Controllers share a leader, but learn of each other's writes only from the cache.
+  const author = change.causes[0]?.origin.author
+  const isKnown = (each: ObjectChange<Pod>): boolean =>
+    each.causes[0]?.origin.author === author
+      ? view.isKnown(each, termOf(change))
+      : each.revision <= view.horizon
+  const deletions = view.objects
+    .changesOf(pods)
+    .filter((each) => each === change || (beginsDeletion(each) && isKnown(each)))
+  return new Set(deletions.map(({ before }) => before?.metadata.uid))
+}
+
 export function podsOf(objects: ObjectLog, { metadata }: ApiObject): Pod[] {
   return ownedBy(objects.list(pods, metadata.namespace), metadata.uid)
 }
@@ -115,7 +136,7 @@ export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): 
     ),
     onDelete(pods, (pod, view) =>
       unless(
-        view.versionsOf(pods, pod).some((version) => view.owners(kind, version).length > 0),
+        view.owners(kind, pod).some((owner) => selects(owner, pod)),
         `was deleted, but belongs to no ${kind.kind}`,
       ),
     ),
@@ -139,15 +160,13 @@ export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): 
         Math.max(...fields.map((field) => Number(valueAt(object, ['status', field]) ?? 0)))
       const fields = ['readyReplicas', 'availableReplicas', 'numberReady', 'numberAvailable', 'ready']
       const ready = reported(after, fields)
-      const minReadyMs = Number(valueAt(after, ['spec', 'minReadySeconds']) ?? 0) * 1000
-      const seasoned = seen.filter(
-        (pod) =>
-          isPodReady(pod) &&
-          (parseTime(podCondition(pod, 'Ready')?.lastTransitionTime) ?? 0) + minReadyMs <= view.wallMs,
-      )
+      const seasoned = seen.filter((pod) => isAvailableAt(view.wallMs, after, pod))
       const available = (object: ApiObject): number =>
         reported(object, ['availableReplicas', 'numberAvailable'])
-      if (minReadyMs > 0 && available(after) > Math.max(countUids(seasoned), available(before)))
+      if (
+        valueAt(after, ['spec', 'minReadySeconds']) &&
+        available(after) > Math.max(countUids(seasoned), available(before))
+      )
         return 'counts a pod as available before its minReadySeconds'
       return unless(
         ready <= Math.max(countUids(seen.filter(isPodReady)), reported(before, fields)),
@@ -176,20 +195,11 @@ function replicaInvariant(kind: Kind<ReplicaSet>): Invariant {
           view.versionsOf(pods, pod).some((version) => controllerOf(version)?.uid !== controllerOf(pod)?.uid)
         )
           return undefined
-        // Controllers share a leader, but learn of each other's writes only from the cache.
-        const author = change.causes[0]?.origin.author
-        const isKnown = (each: ObjectChange<Pod>): boolean =>
-          each.causes[0]?.origin.author === author
-            ? view.isKnown(each, termOf(change))
-            : each.revision <= view.horizon
-        const deleted = view.objects
-          .changesOf(pods)
-          .filter((each) => each === change || (beginsDeletion(each) && isKnown(each)))
-          .map(({ before }) => before?.metadata.uid)
+        const deleted = knownDeletions(change, view)
         const seen = ownedBy(view.all(pods, pod.metadata.namespace), controllerOf(pod)?.uid).filter(
           isPodActive,
         )
-        const left = countUids(seen.filter(({ metadata }) => !deleted.includes(metadata.uid)))
+        const left = countUids(seen.filter(({ metadata }) => !deleted.has(metadata.uid)))
         return unless(
           left >= wanted || !view.isKnown(change, termOf(change)),
           `was deleted, which leaves ${left} of ${wanted} pods`,

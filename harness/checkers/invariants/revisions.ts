@@ -21,7 +21,7 @@ const limitOf = ({ spec }: StatefulSet | DaemonSet): number => spec?.revisionHis
 export function historyRule<T extends StatefulSet | DaemonSet>(kind: Kind<T>): Rule {
   return onDelete(controllerRevisions, (revision, view) => {
     const { namespace } = revision.metadata
-    const sets = view.versionsOf(controllerRevisions, revision).flatMap((each) => view.owners(kind, each))
+    const sets = view.owners(kind, revision)
     const [user] = view.lasting(
       pods,
       namespace,
@@ -29,10 +29,12 @@ export function historyRule<T extends StatefulSet | DaemonSet>(kind: Kind<T>): R
     )
     const count = countUids(view.all(controllerRevisions, namespace))
     return (
+      unless(sets.length > 0, `was deleted, but belongs to no ${kind.kind}`) ??
       unless(
         sets.some((set) => count > limitOf(trusted(set))),
         'was deleted within the revisionHistoryLimit',
-      ) ?? unless(!user, `was deleted while ${user?.metadata.name} uses it`)
+      ) ??
+      unless(!user, `was deleted while ${user?.metadata.name} uses it`)
     )
   })
 }

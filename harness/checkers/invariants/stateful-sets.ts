@@ -11,6 +11,7 @@ import type { Persisted } from '../../../lib/api/persisted.ts'
 import type { ControllerRevision, Pod, StatefulSet } from '../../../lib/api/types.ts'
 import { type ApiObject, objectKey } from '../../../lib/client/index.ts'
 import { type ObjectChange, type ObjectLog, revisionOf } from '../../../lib/client/model/object-log.ts'
+import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
 import {
   firstProblem,
   type Invariant,
@@ -19,12 +20,21 @@ import {
   onCreate,
   onDelete,
   onUpdate,
+  ownedBy,
   type Problem,
   termOf,
   unless,
   type View,
 } from './invariant.ts'
-import { imageOf, ownershipRules, podsOf, replicasOf, wantedImage } from './pod-owners.ts'
+import {
+  imageOf,
+  isAvailableAt,
+  knownDeletions,
+  ownershipRules,
+  podsOf,
+  replicasOf,
+  wantedImage,
+} from './pod-owners.ts'
 import { hashOf, hasLostRevision, historyProblem, historyRule, imageIn } from './revisions.ts'
 
 const ordinalOf = ({ metadata }: ApiObject): number => Number(metadata.name?.split('-').at(-1))
@@ -48,19 +58,36 @@ function problemOfAll(sets: readonly StatefulSet[], find: (set: StatefulSet) => 
   return problems.includes(undefined) ? undefined : problems.at(-1)
 }
 
-function unreadyProblem(view: View, set: StatefulSet, end: number, except?: number): Problem {
-  const { namespace, name } = set.metadata
-  const unready = Array.from(
-    { length: isOrdered(set) ? end - startOf(set) : 0 },
-    (_, index) => startOf(set) + index,
-  ).find(
-    (ordinal) =>
-      ordinal !== except &&
-      !view
-        .states(pods, namespace, `${name}-${ordinal}`)
-        .some((pod) => pod && isLive(pod) && isPodReady(pod)),
+/** The names from `start` to before `end` that have had no available pod, other than `deleted` ones. */
+function unavailableIn(
+  view: View,
+  set: StatefulSet,
+  [start, end]: readonly [number, number],
+  deleted: ReadonlySet<unknown> = new Set(),
+): string[] {
+  const isAvailable = (pod: Pod | undefined): unknown =>
+    pod && isLive(pod) && !deleted.has(pod.metadata.uid) && isAvailableAt(view.wallMs, set, pod)
+  return Array.from({ length: end - start }, (_, index) => `${set.metadata.name}-${start + index}`).filter(
+    (name) => !view.states(pods, set.metadata.namespace, name).some(isAvailable),
   )
-  return unless(unready === undefined, `did not wait for ${name}-${unready} to be ready`)
+}
+
+function orderProblem(view: View, set: StatefulSet, end: number, except?: string): Problem {
+  const waited = isOrdered(set) ? unavailableIn(view, set, [startOf(set), end]) : []
+  const unavailable = waited.find((name) => name !== except)
+  return unavailable && `did not wait for ${unavailable} to be available`
+}
+
+/** An update goes from the highest ordinal down, also with `podManagementPolicy: Parallel`. */
+function updateProblem(view: View, set: StatefulSet, pod: Pod, change: ObjectChange<Pod>): Problem {
+  const limit = Number(set.spec?.updateStrategy?.rollingUpdate?.maxUnavailable ?? 1)
+  const deleted = view.isKnown(change, termOf(change)) ? knownDeletions(change, view) : undefined
+  const count = unavailableIn(view, set, [ordinalOf(pod) + 1, endOf(set)], deleted).length + 1
+  sometimes('limits: a StatefulSet updates several pods at once', count > 1)
+  return (
+    orderProblem(view, set, endOf(set), pod.metadata.name) ??
+    unless(count <= limit, `is one of ${count} pods that are being updated, where maxUnavailable is ${limit}`)
+  )
 }
 
 /** The recent states of the set's `currentRevision`. Undefined where the set did not have it. */
@@ -122,6 +149,14 @@ function identityProblem(view: View, { spec }: StatefulSet, pod: Persisted<Pod>)
     unless(
       claims.every((claim) => view.states(persistentVolumeClaims, namespace, claim).some(isLive)),
       'was created before its claims',
+    ) ??
+    unless(
+      claims.every((claim) =>
+        view
+          .states(persistentVolumeClaims, namespace, claim)
+          .some((each) => each && controllerOf(each)?.kind !== 'Pod'),
+      ),
+      'has a claim that belongs to an earlier pod, and that the garbage collector will delete',
     )
   )
 }
@@ -149,7 +184,11 @@ function retentionProblem(objects: ObjectLog, set: StatefulSet): Problem {
       const claim = objects.get(persistentVolumeClaims, objectKey(set.metadata.namespace, name))
       return !claim || controllerOf(claim)?.uid !== owner
     })
-  return unless(!wrong, `lacks the claim ${wrong}, or has not applied its retention policy to it`)
+  const [doomed] = owner ? [] : ownedBy(objects.list(persistentVolumeClaims), set.metadata.uid)
+  return (
+    unless(!wrong, `lacks the claim ${wrong}, or has not applied its retention policy to it`) ??
+    unless(!doomed, `still owns the claim ${doomed?.metadata.name}, which it should retain`)
+  )
 }
 
 export const statefulSetInvariant: Invariant = {
@@ -174,15 +213,15 @@ export const statefulSetInvariant: Invariant = {
         view.owners(statefulSets, pod),
         (set) =>
           unless(wants(set, pod), 'is beyond the replicas') ??
-          unreadyProblem(view, set, ordinalOf(pod)) ??
+          orderProblem(view, set, ordinalOf(pod)) ??
           identityProblem(view, set, pod),
       ),
     ),
-    onDelete(pods, (pod, view, { after }) => {
+    onDelete(pods, (pod, view, change) => {
       const sets = view.owners(statefulSets, pod)
       const ordinal = ordinalOf(pod)
       if (sets.length === 0 || isPodTerminal(pod)) return undefined
-      if (pod.spec?.nodeName && !after?.metadata.deletionGracePeriodSeconds)
+      if (pod.spec?.nodeName && !change.after?.metadata.deletionGracePeriodSeconds)
         return 'was deleted without a grace period'
       if (!sets.every((each) => wants(each, pod))) return undefined
       const isOutdated = sets.some(
@@ -191,7 +230,7 @@ export const statefulSetInvariant: Invariant = {
           ordinal >= partitionOf(each),
       )
       if (!isOutdated) return 'was deleted, although it is wanted and up to date'
-      return problemOfAll(sets, (set) => unreadyProblem(view, set, endOf(set), ordinal))
+      return problemOfAll(sets, (set) => updateProblem(view, set, pod, change))
     }),
   ],
   findWork: (objects) =>

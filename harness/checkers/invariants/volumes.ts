@@ -1,13 +1,16 @@
 /** The invariants of the volume controllers. */
+import { nodes } from '../../../lib/api/core/node.ts'
 import { persistentVolumeClaims } from '../../../lib/api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../../lib/api/core/persistent-volume.ts'
 import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import { claimNameOf, claimNamesOf } from '../../../lib/api/core/volume-claims.ts'
 import { claimProtection, volumeProtection } from '../../../lib/api/core/volume-protection.ts'
+import { valueAt } from '../../../lib/api/meta/json.ts'
 import { parseQuantity, toNumber } from '../../../lib/api/meta/quantity.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
 import type { PersistentVolumeClaim, Pod, VolumeAttachment } from '../../../lib/api/persisted.ts'
+import { uniqueVolumeName } from '../../../lib/api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../../lib/api/storage/volume-attachment.ts'
 import { volumeAttributesClasses } from '../../../lib/api/storage/volume-attributes-class.ts'
 import type { PersistentVolume } from '../../../lib/api/types.ts'
@@ -77,6 +80,23 @@ export const binderInvariant: Invariant = {
       ),
     ),
   ],
+  checkCall: (method, request, view) => {
+    const name = String(valueAt(request, ['volumeId']) ?? valueAt(request, ['name']))
+    if (method === 'CreateVolume')
+      return unless(
+        view
+          .all(persistentVolumeClaims)
+          .some((claim) => isLive(claim) && `pvc-${claim.metadata.uid}` === name),
+        `create ${name}, whose claim was deleted`,
+      )
+    const policies = view
+      .states(persistentVolumes, undefined, name)
+      .map((each) => each?.spec?.persistentVolumeReclaimPolicy)
+    return unless(
+      method !== 'DeleteVolume' || policies.includes('Delete'),
+      `delete ${name}, whose reclaim policy is ${policies.at(-1)}`,
+    )
+  },
   findWork: (objects) =>
     firstProblem(objects.list(persistentVolumeClaims).filter(isLive), (claim) => {
       const { volumeName, storageClassName } = claim.spec ?? {}
@@ -95,6 +115,8 @@ export const binderInvariant: Invariant = {
       const claim = claimOf(objects, volume)
       if (claim && !isLive(claim)) return undefined
       if (!claim && volume.spec?.persistentVolumeReclaimPolicy === 'Delete') return 'has not been deleted'
+      // A failed deletion stays visible after a change to Retain (pv_controller.go, syncVolume).
+      if (!claim && volume.spec?.claimRef && volume.status?.phase === 'Failed') return undefined
       const phase = volume.spec?.claimRef ? (claim ? 'Bound' : 'Released') : 'Available'
       return unless(
         volume.status?.phase === phase && (!claim || claim.spec?.volumeName === volume.metadata.name),
@@ -259,9 +281,29 @@ export const attachDetachInvariant: Invariant = {
         undefined,
         (pod) => claim && uses(pod, claim) && pod.spec?.nodeName === spec.nodeName && !isPodTerminal(pod),
       )
-      return unless(users.length === 0, 'was deleted while a pod uses its volume')
+      const csi = volume?.spec?.csi
+      // No node of the workloads reports a volume for the six minutes after which an unready one loses it.
+      const isMounted = view
+        .states(nodes, undefined, spec.nodeName)
+        .every((node) => csi && node?.status?.volumesInUse?.includes(uniqueVolumeName(csi)))
+      return (
+        unless(users.length === 0, 'was deleted while a pod uses its volume') ??
+        unless(!isMounted, 'was deleted while its node has the volume mounted')
+      )
     }),
   ],
+  checkCall: (method, request, view) => {
+    const [volume, node] = ['volumeId', 'nodeId'].map((field) => valueAt(request, [field]))
+    const isAttaching = method === 'ControllerPublishVolume'
+    const isWanted = (each: VolumeAttachment): boolean =>
+      each.spec.source.persistentVolumeName === volume &&
+      each.spec.nodeName === node &&
+      isLive(each) === isAttaching
+    return unless(
+      view.all(volumeAttachments).some(isWanted),
+      `${isAttaching ? 'attach' : 'detach'} ${volume} on ${node}, which no VolumeAttachment requests`,
+    )
+  },
   findWork: (objects) =>
     firstProblem(objects.list(volumeAttachments), ({ spec }) =>
       unless(

@@ -3,11 +3,14 @@
  * and the wait for convergence.
  */
 import type { ApiClient } from '../../../lib/client/index.ts'
+import type { ApiBackend, Origin, Write } from '../../../lib/client/model/api-backend.ts'
 import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
+import { observeDecisions } from '../../../lib/platform/instrumentation/decisions.ts'
 import type { Log } from '../../../lib/platform/log.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { describeChange } from '../../../lib/trace/objects.ts'
+import type { Decision } from '../../checkers/invariants/irreversible.ts'
 import { findWork, monitorInvariants } from '../../checkers/invariants/monitor.ts'
 import { seconds } from '../../report/run-text.ts'
 import type { Action } from '../../workloads/actions.ts'
@@ -42,6 +45,9 @@ export class Playback {
   readonly #simulation: Simulation
   readonly #options: PlaybackOptions
   readonly #users: Users
+  /** The current decision of each signal, and the decision of each write that has been sent. */
+  readonly #decisions = new WeakMap<AbortSignal | Origin, Decision>()
+  readonly #checkRequest: (write: Write) => void
   #phase: 'setting up' | 'acting' | 'finishing' | 'done' = 'setting up'
 
   constructor(simulation: Simulation, options: PlaybackOptions) {
@@ -69,7 +75,26 @@ export class Playback {
       if (options.objects.history(kind, key).length === changesPerNameMax)
         violate('liveness', `${kind.kind} ${key} has changed ${changesPerNameMax} times`)
     })
-    monitorInvariants({ ...options, violate, wallMs: () => platform.clock.wallMs() })
+    observeDecisions((decided) => this.#decisions.set(decided, { revision: options.objects.revision }))
+    this.#checkRequest = monitorInvariants({
+      ...options,
+      violate,
+      wallMs: () => platform.clock.wallMs(),
+      decisionOf: ({ origin }) => this.#decisions.get(origin),
+    })
+  }
+
+  /** Lets the invariants know to which decision each write of a component belongs. */
+  notingDecisions(backend: ApiBackend): ApiBackend {
+    return {
+      ...backend,
+      write: (write) => {
+        const decision = write.options.signal && this.#decisions.get(write.options.signal)
+        if (decision) this.#decisions.set(write.origin, decision)
+        this.#checkRequest(write)
+        return backend.write(write)
+      },
+    }
   }
 
   /** Performs the actions, and lets the users clean up at `faultsEndMs`. */

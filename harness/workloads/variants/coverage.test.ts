@@ -46,7 +46,7 @@ const excluded: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   'a component sets it during the run': {
     PodSpec: 'hostname priority subdomain',
-    PersistentVolumeSpec: 'csi persistentVolumeReclaimPolicy',
+    PersistentVolumeSpec: 'csi',
     PersistentVolumeClaimSpec: 'volumeName',
     NodeSpec: 'podCIDR podCIDRs',
     Taint: 'timeAdded',
@@ -69,7 +69,6 @@ const excluded: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   'its feature gate is off': {
     PodSpec: 'schedulingGroup workloadRef',
-    RollingUpdateStatefulSetStrategy: 'maxUnavailable',
   },
   'the model API lacks the admission, allocation, subresource, driver call or metrics that it needs': {
     PodSpec: 'ephemeralContainers overhead runtimeClassName',

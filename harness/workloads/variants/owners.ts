@@ -53,7 +53,19 @@ const ordinals: VariantGroup = {
 }
 
 export const statefulSetVariants: VariantTable = {
-  create: [selectors, history, ordinals, { partition: { 'spec.updateStrategy.rollingUpdate.partition': 1 } }],
+  create: [
+    selectors,
+    history,
+    ordinals,
+    {
+      partition: { 'spec.updateStrategy.rollingUpdate.partition': 1 },
+      // Only the model API keeps this field, whose feature gate is off by default.
+      'two-at-once': {
+        'spec.podManagementPolicy': 'Parallel',
+        'spec.updateStrategy.rollingUpdate.maxUnavailable': 2,
+      },
+    },
+  ],
   edit: [ordinals],
 }
 

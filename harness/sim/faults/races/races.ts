@@ -194,12 +194,11 @@ export class Races {
     const { storagePath } = kind
     this.#watchers.set(storagePath, (this.#watchers.get(storagePath) ?? new Set<string>()).add(role))
     // The list before a watch can be of any age, so the caches of a new process need not agree.
-    if (kind.kind !== 'Lease' && this.#options.faults.occurs('race') && this.#random.int(10) === 0)
-      this.#hide(role, kind)
+    if (this.#options.faults.occurs('race') && this.#random.int(10) === 0) this.#hide(role, kind)
     const leftMs = (): number => this.#hiddenLeftMs(role, kind)
     const read = async () => {
       const event = await stream.read()
-      if (kind.kind !== 'Lease' && leftMs() <= 0) this.#stall(role, kind)
+      if (leftMs() <= 0) this.#stall(role, kind)
       for (let restMs = leftMs(); restMs > 0 && leftMs() > 0; restMs -= hiddenMsMax)
         await sleep(process.platform.clock, Math.min(restMs, hiddenMsMax), signal)
       return event

@@ -203,7 +203,9 @@ export class Cluster {
             term: this.leaseHolders.termOf(process),
           }),
           (backend) =>
-            this.#playback.writes.wrap(this.races.wrap(backend, { process, role, author }), process),
+            this.#playback.notingDecisions(
+              this.#playback.writes.wrap(this.races.wrap(backend, { process, role, author }), process),
+            ),
         )
       return {
         platform: failingOnErrors(this.#simulation, this.#playback.writes.tap(platform, name), process),

@@ -2,6 +2,7 @@
  * Controller-managers, schedulers and kubelets on a model API. Their caches go stale, their requests are
  * lost, held back and refused, and they crash and lose their Leases, while users keep changing their minds.
  */
+import { serviceUnavailable } from '../../../../lib/api/meta/status.ts'
 import { type ApiBackend, clientOf } from '../../../../lib/client/model/api-backend.ts'
 import { discoveryClientOf, emptyClient } from '../../../../lib/client/model/discovery.ts'
 import { ModelApi } from '../../../../lib/client/model/model-api.ts'
@@ -13,6 +14,7 @@ import type { SimProcess } from '../../../../lib/platform/sim/index.ts'
 import type { Schedule } from '../../../../lib/faults/fault.ts'
 import { sampleActions } from '../../../workloads/actions.ts'
 import { modelWorkloads } from '../../../workloads/catalog.ts'
+import { isDriverDown } from '../../../workloads/csi.ts'
 import {
   type ActionScenario,
   actionLayer,
@@ -116,16 +118,18 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
       random.int(2 ** 31),
     ),
     schedule: schedule.toSorted((a, b) => a.atMs - b.atMs),
-    ...stuckNodesOf(random, names),
+    ...stuckWatchOf(random, names),
   }
 }
 
 /**
- * The pod collector reads a Node only after its cache has lacked it for 40 s, and usual stalls are shorter.
+ * The pod collector acts on a Node that its cache has lacked for 40 s, and the node controller on a Lease
+ * that has not changed for 50 s. Usual stalls are shorter.
  */
-function stuckNodesOf(random: Random, workloads: readonly string[]): Partial<ControllersScenario> {
-  if (!workloads.includes('outages') || random.int(3) > 0) return {}
-  return { rates: onlyStalls, aim: { counter: stuckBefore('pod-garbage-collector get nodes'), attempt: 1 } }
+function stuckWatchOf(random: Random, workloads: readonly string[]): Partial<ControllersScenario> {
+  const sites = ['pod-garbage-collector get nodes', 'node-controller get leases']
+  const site = workloads.includes('outages') && sites[pick(random, [0, 0, 1, 2, 2, 2])]
+  return site ? { rates: onlyStalls, aim: { counter: stuckBefore(site), attempt: 1 } } : {}
 }
 
 function ratesOf(profile: Profile, random: Random): RequestFaultRates {
@@ -242,7 +246,9 @@ async function run(
           cluster.leaseHolders.noteWrite(process, verb === 'create' ? 'POST' : verb.toUpperCase(), path)
         const problem = driverCallProblem(objects, request)
         if (problem) simulation.violate('volume data', problem)
-        return backend.write(request)
+        return isDriverDown(objects, request)
+          ? Promise.reject(serviceUnavailable('the driver is down'))
+          : backend.write(request)
       }
       const discovery = delayingDiscovery(discoveryClientOf(objects), process.platform.clock)
       return clientOf(adjust({ ...backend, write }), originOf, discovery)

@@ -1,0 +1,69 @@
+/**
+ * Verbs for the simulation in which a user changes something just before a controller would act for good. A
+ * controller that decides from a lagging cache then deletes what the user has kept.
+ */
+import { daemonSets } from '../../lib/api/apps/daemon-set.ts'
+import { replicaSets } from '../../lib/api/apps/replica-set.ts'
+import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
+import { cronJobs } from '../../lib/api/batch/cron-job.ts'
+import { jobs } from '../../lib/api/batch/job.ts'
+import { nodes } from '../../lib/api/core/node.ts'
+import { pods } from '../../lib/api/core/pod.ts'
+import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
+import { controllerOf } from '../../lib/api/meta/owner.ts'
+import { indexes, strategies, withImage } from './applications.ts'
+import { replicated } from './manifests.ts'
+import { type Verb, verb } from './workload.ts'
+
+/** Takes a pod out of its ReplicaSet, and scales that to zero. */
+export const keepPod: Verb = verb({ index: indexes }, (user, { index }) =>
+  user.withOne(pods, index, async (pod) => {
+    await user.patch(pods, pod.metadata.name, {
+      metadata: { labels: { app: 'kept' }, ownerReferences: null },
+    })
+    await user.patch(replicaSets, controllerOf(pod)?.name ?? 'a', { spec: { replicas: 0 } })
+  }),
+)
+
+/** Takes the completed Jobs from their CronJobs, and then turns their history off. */
+export const keepJobs: Verb = verb({}, async (user) => {
+  for (const job of user.all(jobs)) {
+    const owner = controllerOf(job)
+    if (!owner || !isConditionTrue(job.status?.conditions, 'Complete')) continue
+    await user.patch(jobs, job.metadata.name, { metadata: { ownerReferences: null } })
+    await user.patch(cronJobs, owner.name, { spec: { successfulJobsHistoryLimit: 0 } })
+  }
+})
+
+/** Decides to retain the claims after some of their pods are gone. */
+export const keepClaims: Verb = verb({}, async (user) => {
+  const retaining = (whenDeleted: string): object => ({
+    persistentVolumeClaimRetentionPolicy: { whenDeleted, whenScaled: 'Retain' },
+  })
+  for (const spec of [{ ...retaining('Delete'), replicas: 2 }, { replicas: 1 }, retaining('Retain')]) {
+    await user.patch(statefulSets, 'a', { spec })
+    await user.sleep(200)
+  }
+})
+
+export const daemonSetRollouts: Readonly<Record<string, Verb>> = {
+  'label-and-select': verb({}, async (user) => {
+    const labels = { [`example.com/pool-${user.serial}`]: 'yes' }
+    await user.create(daemonSets, 'pooled', { spec: replicated('pooled', undefined) })
+    await user.sleep(500)
+    for (const { metadata } of user.all(nodes))
+      await user.patch(nodes, metadata.name, { metadata: { labels } })
+    await user.patch(daemonSets, 'pooled', { spec: { template: { spec: { nodeSelector: labels } } } })
+  }),
+  // A node then has two outdated pods that were created in the same second, and only one of them works.
+  'fail-twice': verb({}, async (user) => {
+    const name = 'stuck-surge'
+    await user.create(daemonSets, name, {
+      spec: { ...replicated(name, undefined), updateStrategy: strategies.surge },
+    })
+    for (const version of [1, 2]) {
+      await user.sleep(200)
+      await user.patch(daemonSets, name, withImage(`skedia.local/missing:${version}`))
+    }
+  }),
+}
