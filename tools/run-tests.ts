@@ -10,6 +10,7 @@ import { batched } from './runner/batching.ts'
 import { runCommand } from './runner/command.ts'
 import { stageFor } from './runner/imports.ts'
 import type { Job } from './runner/jobs.ts'
+import { resultsPath } from './runner/nightly-results.ts'
 import { type Plan, readPlan } from './runner/plan.ts'
 import { runPool } from './runner/pool.ts'
 import { notesOf, withoutPasses } from './runner/tap-output.ts'
@@ -109,10 +110,10 @@ function buildFor(jobs: readonly Job[]): boolean {
 }
 
 /** Source maps give a failure its TypeScript line, but slow down every stack trace. */
-function processesFor({ jobs, grep }: Plan): readonly Job[] {
+function processesFor({ jobs, grep, results }: Plan): readonly Job[] {
   if (jobs.length === 1 && jobs[0]?.step === 'unit')
     return jobs.map((job) => ({ ...job, args: ['--enable-source-maps', ...job.args] }))
-  return grep === undefined ? batched(jobs) : jobs
+  return grep === undefined && !results ? batched(jobs) : jobs
 }
 
 async function main(): Promise<number> {
@@ -124,6 +125,10 @@ async function main(): Promise<number> {
     return 64
   }
   if (plan.isWatching) return watchTests(process.argv.slice(2).filter((arg) => arg !== '--watch'))
+  if (plan.jobs.length === 0) {
+    console.log(`✓ each of these tests has passed on this code, as ${resultsPath} records`)
+    return 0
+  }
   if (!buildFor(plan.jobs)) return 1
   const signal = abortOnInterrupt()
   const results: Result[] = []
@@ -133,7 +138,9 @@ async function main(): Promise<number> {
   if (jobs.length > 1)
     console.log(`running ${plan.jobs.length} test files and checks in ${jobs.length} processes`)
   await runPool(jobs, availableParallelism(), async (job) => {
-    results.push(await runJob(job, plan, signal, progress))
+    const result = await runJob(job, plan, signal, progress)
+    results.push(result)
+    plan.results?.record(job.name, result, result.seconds)
   })
   printSummary(results)
   return isEmptyRun(results) || results.some(({ failed }) => failed > 0) ? 1 : 0

@@ -1,6 +1,7 @@
 /** Turns the test runner's command line into a list of jobs. */
 import { parseArgs } from 'node:util'
 import { checkJobs, type Job, nightlyJobs, quickJobs, remainingJobs } from './jobs.ts'
+import { NightlyResults } from './nightly-results.ts'
 
 export interface Plan {
   readonly jobs: readonly Job[]
@@ -10,6 +11,8 @@ export interface Plan {
   readonly grep: string | undefined
   /** Whether the tests with the option `nightly` are skipped. */
   readonly skipsNightly: boolean
+  /** Set for `npm run nightly`, unless only some tests of each file run. */
+  readonly results: NightlyResults | undefined
   readonly isStrict: boolean
   readonly isWatching: boolean
 }
@@ -26,6 +29,7 @@ export function readPlan(args: string[], env: NodeJS.ProcessEnv): Plan {
       nightly: { type: 'boolean' },
       only: { type: 'string' },
       remainder: { type: 'boolean' },
+      resume: { type: 'boolean' },
       strict: { type: 'boolean' },
       times: { type: 'string' },
       watch: { type: 'boolean' },
@@ -50,8 +54,11 @@ export function readPlan(args: string[], env: NodeJS.ProcessEnv): Plan {
   const isNamed = (job: Job): boolean => positionals.some((part) => job.name.includes(part))
   const jobs = all.filter((job) => only.includes(job.step) && (positionals.length === 0 || isNamed(job)))
   if (jobs.length === 0) throw new Error(`no test file's path contains ${positionals.join(' or ')}`)
+  const results = values.nightly && values.grep === undefined ? new NightlyResults('.', times) : undefined
+  if (values.resume && !results) throw new Error('--resume is for npm run nightly, without --grep')
   return {
-    jobs,
+    jobs: values.resume ? jobs.filter(({ name }) => !results?.hasPassed(name)) : jobs,
+    results,
     times,
     grep: values.grep,
     skipsNightly: !values.nightly && positionals.length === 0,
