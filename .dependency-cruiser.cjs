@@ -1,5 +1,5 @@
 /** The module dependencies in ARCHITECTURE.md, as rules. Each comment says how to fix a violation. */
-const modules = ['lib/platform', 'lib/trace', 'raft', 'store', 'lib/api', 'lib/client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'addons/proxy', 'addons/dns', 'controllers/cloud', 'lib/faults', 'lib/component', 'cluster', 'cli', 'cluster/dashboard', 'harness', 'cluster/library', 'cli/exports', 'test']
+const modules = ['lib/platform', 'lib/trace', 'raft', 'store', 'lib/api', 'lib/client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'addons/proxy', 'addons/dns', 'lib/faults', 'lib/component', 'cluster', 'cli', 'cluster/dashboard', 'harness', 'cluster/library', 'cli/exports', 'test']
 
 /** The pattern of the files in some directories of `all`. It excludes the members of `all` that lie inside those. */
 function inside(all, ...directories) {
@@ -13,7 +13,7 @@ function inside(all, ...directories) {
 /** The pattern of the files in some modules, which are named by the last part of their paths. */
 const files = (...names) => inside(modules, ...names.map((name) => modules.find((path) => path.split('/').at(-1) === name)))
 
-const components = '(store|apiserver|controllers/cloud|controllers|scheduler|kubelet|addons/proxy|addons/dns)'
+const components = '(store|apiserver|controllers|scheduler|kubelet|addons/proxy|addons/dns)'
 /** The code that turns a command line into a running component. */
 const startup = `^${components}/(main\\.ts|startup/)`
 
@@ -72,7 +72,7 @@ const harnessRules = Object.entries(harnessImports).map(([name, allowed]) => ({
 }))
 
 /** The components that a component's process can also run. The table has no cycle. */
-const embeds = { apiserver: ['store'], controllers: ['cloud'], kubelet: ['dns'], proxy: ['dns'], scheduler: [], store: [], dns: [], cloud: [] }
+const embeds = { apiserver: ['store'], controllers: [], kubelet: ['dns'], proxy: ['dns'], scheduler: [], store: [], dns: [] }
 
 const embeddingRules = Object.entries(embeds).map(([name, embedded]) => ({
   name: `${name}-embeds-only-down`,
@@ -95,7 +95,7 @@ module.exports = {
     only('dashboard', ['platform', 'trace', 'api', 'client'], 'Code that needs the supervisor or the store belongs in cluster/observer.'),
     only('apiserver', ['platform', 'api', 'store'], 'The apiserver must not depend on its clients.', { exceptFrom: test }),
     { name: 'apiserver-store-client-only', severity: 'error', comment: 'The apiserver reaches the store only through store/client.', from: { path: '^apiserver/', pathNot: test }, to: { path: '^(store|raft)/', pathNot: '^store/client/' } },
-    ...['controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud'].map((name) =>
+    ...['controllers', 'scheduler', 'kubelet', 'proxy', 'dns'].map((name) =>
       only(name, ['platform', 'api', 'client'], 'Components communicate only through the API. Use client/.', { exceptFrom: test }),
     ),
     only('faults', ['platform', 'api'], 'faults/ runs in virtual and in real time. Code that knows a kind of cluster belongs in its adapter of Target.', { exceptFrom: test }),

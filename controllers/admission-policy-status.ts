@@ -16,7 +16,6 @@ import { schemaType } from '../lib/api/cel/schema-type.ts'
 import { isObject } from '../lib/api/meta/json.ts'
 import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../lib/api/persisted.ts'
 import type { ValidatingAdmissionPolicyStatus } from '../lib/api/types.ts'
-import { keyOf } from '../lib/client/index.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
@@ -59,21 +58,20 @@ export function policyStatus(
 
 export const admissionPolicyStatusController: Controller = {
   name: 'validatingadmissionpolicy-status-controller',
-  start: (context) => {
-    const policies = context.informer(validatingAdmissionPolicies)
-    context.informer(customResourceDefinitions)
-    const queue = context.reconciler('validatingadmissionpolicy-status', {
-      reconcile: (name, signal) => reconcile(context, name, signal),
+  start: (setup) => {
+    setup.watch(customResourceDefinitions)
+    setup.reconcileEach(validatingAdmissionPolicies, {
+      name: 'validatingadmissionpolicy-status',
+      when: ({ metadata, status }) => (status?.observedGeneration ?? 0) < (metadata.generation ?? 1),
+      reconcile,
     })
-    const enqueue = (policy: ValidatingAdmissionPolicy) => queue.add(keyOf(policy))
-    policies.onChange({ add: enqueue, update: (_, policy) => enqueue(policy) })
   },
 }
 
-async function reconcile(context: ControllerContext, name: string, signal: AbortSignal): Promise<void> {
-  const policy = context.informer(validatingAdmissionPolicies).get(undefined, name)
-  const status = policy && policyStatus(policy, context.informer(customResourceDefinitions).list())
-  if (policy === undefined || status === undefined) return
-  const client = context.client.resource(validatingAdmissionPolicies)
-  await ignoreNotFound(client.updateStatus({ ...policy, status }, { signal }))
+/** Each generation is checked only once, so it must be checked against the CRDs that exist. */
+async function reconcile(context: ControllerContext, policy: ValidatingAdmissionPolicy): Promise<void> {
+  const definitions = context.read(customResourceDefinitions).list()
+  const resource = context.confirm()?.client.resource(validatingAdmissionPolicies)
+  const status = resource && policyStatus(policy, definitions)
+  if (status) await ignoreNotFound(resource.updateStatus({ ...policy, status }))
 }

@@ -7,10 +7,8 @@ import { labelSelectorFrom, matchesLabels } from '../lib/api/meta/selector.ts'
 import { clusterRoles } from '../lib/api/rbac/cluster-role.ts'
 import type { ClusterRole } from '../lib/api/persisted.ts'
 import type { PolicyRule } from '../lib/api/types.ts'
-import { keyOf } from '../lib/client/index.ts'
 import { byName } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
-import { ignoreNotFound } from './framework/errors.ts'
 
 /** The deduplicated rules of the selected roles, ordered by selector and role name. Pure. */
 export function aggregatedRules(role: ClusterRole, all: readonly ClusterRole[]): readonly PolicyRule[] {
@@ -26,23 +24,13 @@ export function aggregatedRules(role: ClusterRole, all: readonly ClusterRole[]):
 
 export const clusterRoleAggregationController: Controller = {
   name: 'clusterrole-aggregation-controller',
-  start: (context) => {
-    const all = context.informer(clusterRoles)
-    const queue = context.reconciler('clusterrole-aggregation', {
-      reconcile: (name, signal) => reconcile(context, name, signal),
-    })
-    const enqueue = () => {
-      for (const role of all.list()) if (role.aggregationRule) queue.add(keyOf(role))
-    }
-    all.onChange({ add: enqueue, update: enqueue, delete: enqueue })
+  start: (setup) => {
+    const when = (role: ClusterRole): boolean => role.aggregationRule !== undefined
+    setup.reconcileEach(clusterRoles, { name: 'clusterrole-aggregation', when, reconcile })
   },
 }
 
-async function reconcile(context: ControllerContext, name: string, signal: AbortSignal): Promise<void> {
-  const all = context.informer(clusterRoles)
-  const role = all.get(undefined, name)
-  if (!role?.aggregationRule) return
-  const rules = aggregatedRules(role, all.list())
-  if (deepEqual(rules, role.rules ?? [])) return
-  await ignoreNotFound(context.client.resource(clusterRoles).update({ ...role, rules }, { signal }))
+async function reconcile(context: ControllerContext, role: ClusterRole): Promise<void> {
+  const rules = aggregatedRules(role, context.read(clusterRoles).list())
+  if (!deepEqual(rules, role.rules ?? [])) await context.publish(clusterRoles, { ...role, rules })
 }

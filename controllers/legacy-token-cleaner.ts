@@ -10,7 +10,7 @@ import { serviceAccounts } from '../lib/api/core/service-account.ts'
 import { parseTime } from '../lib/api/meta/time.ts'
 import type { ConfigMap, Pod, Secret, ServiceAccount } from '../lib/api/persisted.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
-import { ignoreNotFound } from './framework/errors.ts'
+import { unlessChanged } from './framework/errors.ts'
 import { accountNameAnnotation, accountUidAnnotation, tokenSecrets } from './service-account-token.ts'
 
 const dayMs = 86_400_000
@@ -20,6 +20,7 @@ export const trackingMap = {
   namespace: 'kube-system',
   name: 'kube-apiserver-legacy-service-account-token-tracking',
 }
+const trackingScope = { namespace: trackingMap.namespace, fieldSelector: `metadata.name=${trackingMap.name}` }
 export const lastUsedLabel = 'kubernetes.io/legacy-token-last-used'
 export const invalidSinceLabel = 'kubernetes.io/legacy-token-invalid-since'
 
@@ -56,18 +57,13 @@ export function planToken({ secret, account, pods, nowMs }: ObservedToken): 'kee
 
 export const legacyTokenCleanerController: Controller = {
   name: 'legacy-serviceaccount-token-cleaner-controller',
-  start: (context) => {
-    context.informer(secrets, tokenSecrets)
-    context.informer(serviceAccounts)
-    context.informer(podResource)
-    tracking(context)
-    context.every('legacy-token-cleaner', dayMs, (signal) => clean(context, signal))
+  start: (setup) => {
+    setup.watch(secrets, tokenSecrets)
+    setup.watch(serviceAccounts)
+    setup.watch(podResource)
+    setup.watch(configMaps, trackingScope)
+    setup.every('legacy-token-cleaner', dayMs, clean)
   },
-}
-
-function tracking(context: ControllerContext) {
-  const { namespace, name } = trackingMap
-  return context.informer(configMaps, { namespace, fieldSelector: `metadata.name=${name}` })
 }
 
 /** Whether usage has been tracked for at least the cleanup period. */
@@ -76,25 +72,22 @@ function isTracked(map: ConfigMap | undefined, nowMs: number): boolean {
   return sinceMs !== undefined && sinceMs + unusedMs <= nowMs
 }
 
-async function clean(context: ControllerContext, signal: AbortSignal): Promise<void> {
+async function clean(context: ControllerContext): Promise<void> {
   const nowMs = context.nowMs()
-  if (!isTracked(tracking(context).get(trackingMap.namespace, trackingMap.name), nowMs)) return
-  for (const secret of context.informer(secrets, tokenSecrets).list()) {
+  if (!isTracked(context.read(configMaps, trackingScope).get(trackingMap.namespace, trackingMap.name), nowMs))
+    return
+  for (const secret of context.read(secrets, tokenSecrets).list()) {
     const { name, namespace, uid, resourceVersion, annotations } = secret.metadata
-    const account = context
-      .informer(serviceAccounts)
-      .get(namespace, annotations?.[accountNameAnnotation] ?? '')
-    if (planToken({ secret, account, pods: [], nowMs }) === 'keep') continue
-    const pods = (await context.current(podResource)).list(namespace)
-    const action = planToken({ secret, account, pods, nowMs })
-    const resource = context.client.resource(secrets, namespace)
-    if (action === 'mark') {
-      const labels = { [invalidSinceLabel]: context.now().slice(0, 10) }
-      const patch = { metadata: { uid, resourceVersion, labels } }
-      await ignoreNotFound(resource.patch(name, patch, { type: 'merge', signal }))
-    }
-    if (action === 'delete') {
-      await ignoreNotFound(resource.delete(name, { preconditions: { uid, resourceVersion }, signal }))
-    }
+    const account = context.read(serviceAccounts).get(namespace, annotations?.[accountNameAnnotation] ?? '')
+    const action = planToken({ secret, account, pods: context.read(podResource).list(namespace), nowMs })
+    const confirmed = action === 'keep' ? undefined : context.confirm()
+    if (!confirmed) continue
+    const labels = { [invalidSinceLabel]: context.now().slice(0, 10) }
+    const patch = { metadata: { uid, resourceVersion, labels } }
+    await unlessChanged(
+      action === 'mark'
+        ? confirmed.client.resource(secrets, namespace).patch(name, patch, { type: 'merge' })
+        : confirmed.delete(secrets, secret),
+    )
   }
 }

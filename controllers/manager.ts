@@ -65,7 +65,7 @@ export async function startControllerManager(
     const context = createContext(platform, config, term)
     latest = { term, context }
     term.tasks.signal.addEventListener('abort', () => (latest = undefined), { once: true })
-    for (const controller of chosen) controller.start(context.contextOf(controller))
+    for (const controller of chosen) controller.start(context.setupOf(controller))
     return context.start()
   }
   const running = (): RunningContext | undefined => (latest?.term.hasBegun ? latest.context : undefined)
@@ -91,6 +91,7 @@ export async function startControllerManager(
 }
 
 function describeStalls(stalls: ReadonlyMap<string, string> | undefined): string | undefined {
-  const [first, ...more] = stalls ?? []
-  return first && `${first[0]}${more.length > 0 ? ` and ${more.length} more` : ''} ${first[1]}`
+  const byCause = new Map<string, readonly string[]>()
+  for (const [name, cause] of stalls ?? []) byCause.set(cause, [...(byCause.get(cause) ?? []), name])
+  return [...byCause].map(([cause, names]) => `${names.join(', ')} ${cause}`).join('; ') || undefined
 }

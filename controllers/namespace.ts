@@ -3,26 +3,32 @@
  *
  *   Terminating ─► delete all pods ─► none left ─► delete everything else ─► none left ─► finalize
  *
- * It uses live reads, because an object that is missing from a cache would outlive its namespace.
+ * It lists the content at the apiserver, because most kinds have no cache.
  * Source: Kubernetes pkg/controller/namespace/deletion; KEP-5080 (ordered deletion).
  */
 import { commonKinds } from '../lib/api/catalog.ts'
 import { namespaces } from '../lib/api/core/namespace.ts'
 import { pods as podResource } from '../lib/api/core/pod.ts'
 import type { Kind, Resource } from '../lib/api/kind.ts'
-import { deepEqual } from '../lib/api/meta/json.ts'
+import { deepEqual, trusted } from '../lib/api/meta/json.ts'
 import { setCondition } from '../lib/api/meta/conditions.ts'
-import { ApiError, isConflict, isNotFound } from '../lib/api/meta/status.ts'
+import { ApiError, isNotFound } from '../lib/api/meta/status.ts'
 import { parseTime } from '../lib/api/meta/time.ts'
 import type { Namespace, Unsaved } from '../lib/api/persisted.ts'
 import type { NamespaceCondition } from '../lib/api/types.ts'
-import { type ApiClient, type ApiObject, keyOf, listAll } from '../lib/client/index.ts'
+import { type ApiObject, listAll } from '../lib/client/index.ts'
 import { messageOf } from '../lib/platform/assert.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
-import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
+import type {
+  ConfirmedContext,
+  Controller,
+  ControllerContext,
+  ReconcileResult,
+} from './framework/controller.ts'
 import { inBatches } from './framework/slow-start.ts'
 import { discoverStoredResources } from './framework/discovered-resources.ts'
-import { ignoreNotFound } from './framework/errors.ts'
+import { ignoreNotFound, unlessChanged } from './framework/errors.ts'
+import { existence } from './framework/reads.ts'
 
 export const namespaceFinalizer = 'kubernetes'
 /** The requeue delay for a namespace that still has content is a quarter of the time that it has waited. */
@@ -127,49 +133,37 @@ export function namespacedContent(kinds: readonly Kind[]): readonly Kind[] {
 
 export const namespaceController: Controller = {
   name: 'namespace-controller',
-  start: (context) => {
-    const all = context.informer(namespaces)
-    const queue = context.reconciler('namespace', {
-      reconcile: (key, signal) => reconcile(context, key, signal),
+  start: (setup) => {
+    setup.watch(podResource)
+    setup.reconcileEach(namespaces, {
+      name: 'namespace',
+      when: ({ metadata, spec }) =>
+        metadata.deletionTimestamp !== undefined && spec?.finalizers?.includes(namespaceFinalizer) === true,
       workers: 10,
-    })
-    const enqueue = (namespace: Namespace) => {
-      if (namespace.metadata.deletionTimestamp !== undefined) queue.add(keyOf(namespace))
-    }
-    all.onChange({ add: enqueue, update: (_, next) => enqueue(next) })
-    context.informer(podResource).onChange({
-      delete: (pod) => {
-        const namespace = all.get(undefined, pod.metadata.namespace ?? '')
-        if (namespace) enqueue(namespace)
-      },
+      reconcile,
     })
   },
 }
 
-async function reconcile(
-  context: ControllerContext,
-  name: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const { client } = context
-  const namespace = await ignoreNotFound(client.resource(namespaces).get(name, { signal }))
-  if (!namespace || namespace.metadata.deletionTimestamp === undefined) return undefined
-  if (!namespace.spec?.finalizers?.includes(namespaceFinalizer)) return undefined
-  const remains = await deleteContent(client, name, signal)
+async function reconcile(context: ControllerContext, namespace: Namespace): Promise<ReconcileResult | void> {
+  const { name, deletionTimestamp } = namespace.metadata
+  // Pods take longest. This read queues the namespace as soon as one of them has gone.
+  context.read(podResource).only(existence).list(name)
+  const confirmed = context.confirm()
+  if (!confirmed) return
+  const remains = await deleteContent(confirmed, name)
   const conditions = namespaceConditions(namespace, remains, context.now())
   let latest = namespace
   if (!deepEqual(conditions, namespace.status?.conditions)) {
     const status = { ...namespace.status, phase: 'Terminating', conditions }
-    latest = await client.resource(namespaces).updateStatus({ ...namespace, status }, { signal })
+    latest = await confirmed.client.resource(namespaces).updateStatus({ ...namespace, status })
   }
   sometimes('namespace: content delays the deletion', isLeft(remains))
-  const waitedMs = context.nowMs() - (parseTime(namespace.metadata.deletionTimestamp) ?? 0)
+  if (!isLeft(remains)) return finalize(confirmed, latest)
+  const waitedMs = context.nowMs() - (parseTime(deletionTimestamp) ?? 0)
   const requeueAfterMs = Math.min(Math.max(waitedMs / 4, retryMs.min), retryMs.max)
   const [api] = remains.unknown ?? []
-  if (isLeft(remains))
-    return { requeueAfterMs, wait: api && `the deletion of namespace ${name} waits for the API ${api}` }
-  await finalize(client, latest, signal)
-  return undefined
+  return { requeueAfterMs, wait: api && `the deletion of namespace ${name} waits for the API ${api}` }
 }
 
 function isLeft({ counts, failures, unknown = [] }: Remains): boolean {
@@ -177,24 +171,23 @@ function isLeft({ counts, failures, unknown = [] }: Remains): boolean {
 }
 
 /** Deletes all content, pods first, and counts what remains. */
-async function deleteContent(client: ApiClient, namespace: string, signal: AbortSignal): Promise<Remains> {
+async function deleteContent(context: ConfirmedContext, namespace: string): Promise<Remains> {
   const remains = {
     counts: new Map<string, number>(),
     finalizers: new Map<string, number>(),
     failures: [] as string[],
   }
-  await deleteCollection(client, podResource, { namespace, remains, signal })
+  await deleteCollection(context, podResource, namespace, remains)
   if (isLeft(remains)) return remains
-  const { resources, unknown } = await discoverStoredResources(client, signal)
+  const { resources, unknown } = await discoverStoredResources(context.client)
   const rest = [
     ...namespacedContent(commonKinds).filter(({ resource }) => resource !== 'pods'),
     ...resources.filter(({ namespaced, verbs }) => namespaced && verbs.includes('deletecollection')),
   ]
   // A cluster with operators has hundreds of kinds, and nearly all are empty here.
-  const errors = await inBatches(rest.length, async (index) => {
-    const resource = rest[index]
-    if (resource) await deleteCollection(client, resource, { namespace, remains, signal })
-  })
+  const errors = await inBatches(rest, (resource: Resource) =>
+    deleteCollection(context, resource, namespace, remains),
+  )
   if (errors.length > 0) throw errors[0]
   return { ...remains, failures: remains.failures.toSorted(), unknown }
 }
@@ -209,21 +202,21 @@ interface MutableRemains {
 }
 
 async function deleteCollection<T extends ApiObject>(
-  client: ApiClient,
+  { client }: ConfirmedContext,
   resource: Resource<T>,
-  { namespace, remains, signal }: { namespace: string; remains: MutableRemains; signal: AbortSignal },
+  namespace: string,
+  remains: MutableRemains,
 ): Promise<void> {
   const objects = client.resource(resource, namespace)
   const label = `${resource.resource}.${resource.group}`
   try {
-    const before = await objects.list({ limit: 1, signal })
+    const before = await objects.list({ limit: 1 })
     if (before.items.length === 0) return
     await objects.deleteCollection({
       propagationPolicy: 'Background',
-      signal,
       timeoutMs: collectionTimeoutMs,
     })
-    const { items } = await listAll(objects, { signal, isMetadataOnly: true })
+    const { items } = await listAll(objects, { isMetadataOnly: true })
     if (items.length === 0) return
     remains.counts.set(label, items.length)
     for (const finalizer of items.flatMap(({ metadata }) => metadata.finalizers ?? [])) {
@@ -238,18 +231,14 @@ async function deleteCollection<T extends ApiObject>(
 }
 
 /** Removes the finalizer, after which the apiserver deletes the namespace. */
-async function finalize(client: ApiClient, namespace: Namespace, signal: AbortSignal): Promise<void> {
+async function finalize(context: ConfirmedContext, namespace: Namespace): Promise<void> {
   const finalizers = (namespace.spec?.finalizers ?? []).filter(
     (finalizer) => finalizer !== namespaceFinalizer,
   )
-  const name = namespace.metadata.name
-  const resource = client.resource(namespaces)
   const body = { ...namespace, spec: { ...namespace.spec, finalizers } }
-  await ignoreNotFound(resource.updateSubresource(name, 'finalize', body, { signal }))
-  try {
-    await resource.delete(name, { preconditions: { uid: namespace.metadata.uid }, signal })
-  } catch (error) {
-    // The namespace may already have been deleted or recreated.
-    if (!isNotFound(error) && !isConflict(error)) throw error
-  }
+  const resource = context.client.resource(namespaces)
+  const finalized = await ignoreNotFound(
+    resource.updateSubresource(namespace.metadata.name, 'finalize', body),
+  )
+  if (finalized) await unlessChanged(context.delete(namespaces, trusted<Namespace>(finalized)))
 }

@@ -5,7 +5,7 @@
  */
 import { nodes } from '../lib/api/core/node.ts'
 import { formatIpAddress, type IpBlock, parseIpBlock, sizeOfBlock } from '../lib/api/meta/ip-address.ts'
-import { keyOf } from '../lib/client/index.ts'
+import type { Node } from '../lib/api/persisted.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import type { Controller, ControllerContext, ControllerManagerConfig } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
@@ -59,50 +59,43 @@ export function freeRanges(pools: readonly Pool[], taken: readonly string[]): re
 /** Does nothing without a cluster CIDR. */
 export const nodeIpamController: Controller = {
   name: 'node-ipam-controller',
-  start: (context) => {
-    const pools = poolsOf(context.config)
+  start: (setup) => {
+    const pools = poolsOf(setup.config)
     if (pools.length === 0) return
-    /** This term's allocations by node, which the cache may not show yet. */
-    const given = new Map<string, readonly string[]>()
-    const queue = context.reconciler('node-ipam', {
-      reconcile: (name, signal) => assign(context, { pools, given, name, signal }),
+    const offered: Offers = new Map()
+    setup.reconcileEach(nodes, {
+      name: 'node-ipam',
+      when: ({ spec }) => !spec?.podCIDR,
       workers: 1,
-    })
-    context.informer(nodes).onChange({
-      add: (node) => {
-        if (!node.spec?.podCIDR) queue.add(keyOf(node))
-      },
-      delete: (node) => given.delete(node.metadata.name),
+      reconcile: (context, node) => assign(context, { pools, offered }, node),
     })
   },
 }
 
+/** By the node's uid, the ranges of a write that has failed, and may still take effect. */
+type Offers = Map<string, readonly string[]>
+
 async function assign(
   context: ControllerContext,
-  options: {
-    pools: readonly Pool[]
-    given: Map<string, readonly string[]>
-    name: string
-    signal: AbortSignal
-  },
+  { pools, offered }: { readonly pools: readonly Pool[]; readonly offered: Offers },
+  node: Node,
 ): Promise<void> {
-  const { pools, given, name, signal } = options
-  const all = context.informer(nodes)
-  const node = all.get(undefined, name)
-  if (!node || node.spec?.podCIDR) return
-  const taken = [
-    ...given.values(),
-    ...all.list().map(({ spec }) => spec?.podCIDRs ?? spec?.podCIDR ?? []),
-  ].flat()
-  sometimes('node ipam: a node has a range that the cache does not show', given.has(name))
-  const ranges = given.get(name) ?? freeRanges(pools, taken)
+  const rangesOf = ({ spec }: Node) => spec?.podCIDRs ?? spec?.podCIDR ?? []
+  const all = context.read(nodes).only(rangesOf).list()
+  const resource = context.confirm()?.client.resource(nodes)
+  if (!resource) return
+  const { name, uid, resourceVersion } = node.metadata
+  for (const known of offered.keys())
+    if (!all.some(({ metadata }) => metadata.uid === known)) offered.delete(known)
+  sometimes('node ipam: a range is offered again after a failed write', offered.has(uid))
+  const ranges = offered.get(uid) ?? freeRanges(pools, [...offered.values(), ...all.map(rangesOf)].flat())
   if (ranges === undefined) {
     const message = `Node ${name} status is now: CIDRNotAvailable`
     context.recorder('cidrAllocator').event(node, 'Normal', 'CIDRNotAvailable', message)
     throw new Error(`no free range is left in ${context.config.clusterCidr} for node ${name}`)
   }
-  given.set(name, ranges)
-  const { uid, resourceVersion } = node.metadata
+  offered.set(uid, ranges)
   const patch = { metadata: { uid, resourceVersion }, spec: { podCIDR: ranges[0], podCIDRs: ranges } }
-  await ignoreNotFound(context.client.resource(nodes).patch(name, patch, { type: 'merge', signal }))
+  await ignoreNotFound(resource.patch(name, patch, { type: 'merge' }))
+  offered.delete(uid)
 }

@@ -4,9 +4,9 @@
  */
 import { nodes } from '../lib/api/core/node.ts'
 import type { Node } from '../lib/api/persisted.ts'
-import { keyOf } from '../lib/client/index.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
-import { ignoreNotFound } from './framework/errors.ts'
+import { ignoreNotFound, throwIfFailed } from './framework/errors.ts'
+import { inBatches } from './framework/slow-start.ts'
 
 export const ttlAnnotation = 'node.alpha.kubernetes.io/ttl'
 
@@ -30,41 +30,30 @@ export function nextStep(step: number, count: number): number {
 
 export const nodeTtlController: Controller = {
   name: 'ttl-controller',
-  start: (context) => {
-    const all = context.informer(nodes)
-    let step = 0
-    const queue = context.reconciler('node-ttl', {
-      reconcile: (name, signal) => reconcile(context, { name, seconds: steps[step]?.seconds ?? 0, signal }),
-    })
-    const count = () => {
-      const next = nextStep(step, all.list().length)
-      if (next === step) return
-      step = next
-      for (const node of all.list()) queue.add(keyOf(node))
-    }
-    all.onChange({
-      add: (node) => {
-        queue.add(keyOf(node))
-        count()
-      },
-      update: (_, node) => {
-        if (!isAnnotated(node, steps[step]?.seconds ?? 0)) queue.add(keyOf(node))
-      },
-      delete: count,
-    })
+  start: (setup) => {
+    // The TTL depends on the number of nodes, so all of them share one key.
+    const sources = [setup.keysOf(nodes, { keys: () => ['nodes'], only: annotationOf })]
+    setup.reconcileKeys({ name: 'node-ttl', sources, reconcile })
   },
 }
 
-function isAnnotated({ metadata }: Node, seconds: number): boolean {
-  return metadata.annotations?.[ttlAnnotation] === String(seconds)
+const firstStep = (): { step: number } => ({ step: 0 })
+
+function annotationOf({ metadata }: Node): string | undefined {
+  return metadata.annotations?.[ttlAnnotation]
 }
 
-async function reconcile(
-  context: ControllerContext,
-  { name, seconds, signal }: { name: string; seconds: number; signal: AbortSignal },
-): Promise<void> {
-  const node = context.informer(nodes).get(undefined, name)
-  if (!node || isAnnotated(node, seconds)) return
-  const patch = { metadata: { annotations: { [ttlAnnotation]: String(seconds) } } }
-  await ignoreNotFound(context.client.resource(nodes).patch(name, patch, { type: 'strategic', signal }))
+async function reconcile(context: ControllerContext): Promise<void> {
+  const all = context.read(nodes).only(annotationOf).list()
+  const memory = context.memory(firstStep)
+  memory.step = nextStep(memory.step, all.length)
+  const seconds = String(steps[memory.step]?.seconds ?? 0)
+  const outdated = all.filter((node) => annotationOf(node) !== seconds)
+  const resource = outdated.length > 0 ? context.confirm()?.client.resource(nodes) : undefined
+  if (!resource) return
+  const patch = { metadata: { annotations: { [ttlAnnotation]: seconds } } }
+  const errors = await inBatches(outdated, ({ metadata }) =>
+    ignoreNotFound(resource.patch(metadata.name, patch, { type: 'strategic' })),
+  )
+  throwIfFailed(errors[0])
 }

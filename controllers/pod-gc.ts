@@ -10,9 +10,9 @@ import { parseTime } from '../lib/api/meta/time.ts'
 import type { Pod } from '../lib/api/persisted.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import { compareTexts } from './framework/adoption.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import type { ConfirmedContext, Controller, ControllerContext } from './framework/controller.ts'
 import { trackedGeneration, withDisruptionTarget } from './framework/disruption-target.ts'
-import { ignoreNotFound, refusalOf, throwIfFailed } from './framework/errors.ts'
+import { refusalOf, throwIfFailed, unlessChanged } from './framework/errors.ts'
 import { isNodeReady, isOutOfService } from './framework/node-state.ts'
 
 const periodMs = 20_000
@@ -62,79 +62,50 @@ export function planPodGc(observed: ObservedPods): PodGcPlan {
 
 export const podGcController: Controller = {
   name: 'pod-garbage-collector-controller',
-  start: (context) => {
-    const missingSinceMs = new Map<string, number>()
-    context.informer(podResource)
-    context.informer(nodes)
-    context.every('pod-gc', periodMs, (signal) => collect(context, missingSinceMs, signal))
+  start: (setup) => {
+    setup.watch(podResource)
+    setup.watch(nodes)
+    setup.every('pod-gc', periodMs, collect)
   },
 }
 
-async function collect(
-  context: ControllerContext,
-  missingSinceMs: Map<string, number>,
-  signal: AbortSignal,
-): Promise<void> {
-  const pods = context.informer(podResource).list()
-  const hasNode = (name: string) => context.informer(nodes).get(undefined, name) !== undefined
-  const gone = await findGoneNodes(context, missingSinceMs, { pods, hasNode, signal })
-  const shutDown = context
-    .informer(nodes)
-    .list()
-    .filter((node) => isOutOfService(node) && !isNodeReady(node))
+async function collect(context: ControllerContext): Promise<void> {
+  const pods = context.read(podResource).list()
+  const gone = findGoneNodes(context, pods)
+  const shutDown = context.read(nodes).list(undefined, (node) => isOutOfService(node) && !isNodeReady(node))
   const shutDownNodes = new Set(shutDown.map(({ metadata }) => metadata.name))
   const plan = planPodGc({ pods, shutDownNodes, isNodeGone: (name) => gone.has(name), terminatedMax })
-  const cause = { reason: 'DeletionByPodGC', message: 'PodGC: node no longer exists' }
   const orphaned = new Set(plan.orphaned)
   let refusal: unknown
-  for (const pod of [...orphaned, ...plan.abandoned, ...plan.terminated])
-    refusal =
-      (await refusalOf(failAndDelete(context, pod, orphaned.has(pod) ? cause : undefined, signal))) ?? refusal
+  for (const pod of new Set([...orphaned, ...plan.abandoned, ...plan.terminated])) {
+    const confirmed = context.confirm()
+    if (!confirmed) return
+    sometimes('pod collector: a node is confirmed missing', orphaned.has(pod))
+    refusal = (await refusalOf(unlessChanged(failAndDelete(confirmed, pod, orphaned.has(pod))))) ?? refusal
+  }
   throwIfFailed(refusal)
 }
 
-/** Finds the pods' nodes that have been missing for the quarantine period, confirmed by a live read. */
-async function findGoneNodes(
-  context: ControllerContext,
-  missingSinceMs: Map<string, number>,
-  options: { pods: readonly Pod[]; hasNode: (name: string) => boolean; signal: AbortSignal },
-): Promise<ReadonlySet<string>> {
+/** By name, the monotonic time since which a node has been missing. */
+const noMissingNodes = (): Map<string, number> => new Map()
+
+/** Finds the pods' nodes that have been missing for the quarantine period. */
+function findGoneNodes(context: ControllerContext, pods: readonly Pod[]): ReadonlySet<string> {
   const nowMs = context.platform.clock.monotonicMs()
-  const named = new Set(options.pods.filter(isPodScheduled).map(({ spec }) => spec?.nodeName ?? ''))
-  for (const name of missingSinceMs.keys())
-    if (!named.has(name) || options.hasNode(name)) missingSinceMs.delete(name)
-  const gone = new Set<string>()
-  for (const name of [...named].sort()) {
-    if (options.hasNode(name)) continue
-    const sinceMs = missingSinceMs.get(name) ?? nowMs
-    missingSinceMs.set(name, sinceMs)
-    if (nowMs - sinceMs < quarantineMs) continue
-    const live = await ignoreNotFound(context.client.resource(nodes).get(name, { signal: options.signal }))
-    sometimes('pod collector: a node is confirmed missing', !live)
-    sometimes('pod collector: a live read finds a node that the cache lacks', live !== undefined)
-    if (!live) gone.add(name)
-  }
-  return gone
+  const sinceMs = context.memory(noMissingNodes)
+  const missing = new Set(pods.filter(isPodScheduled).map(({ spec }) => spec?.nodeName ?? ''))
+  for (const { metadata } of context.read(nodes).list()) missing.delete(metadata.name)
+  for (const name of sinceMs.keys()) if (!missing.has(name)) sinceMs.delete(name)
+  for (const name of missing) if (!sinceMs.has(name)) sinceMs.set(name, nowMs)
+  return new Set([...sinceMs].flatMap(([name, atMs]) => (nowMs - atMs >= quarantineMs ? [name] : [])))
 }
 
 /** Force-deletes a pod. A non-terminal one is first marked Failed, so that its owner counts the failure. */
-async function failAndDelete(
-  context: ControllerContext,
-  pod: Pod,
-  disruption: { readonly reason: string; readonly message: string } | undefined,
-  signal: AbortSignal,
-): Promise<void> {
-  const { name, namespace, uid } = pod.metadata
-  const resource = context.client.resource(podResource, namespace)
-  if (!isPodTerminal(pod)) {
-    const { status } = disruption
-      ? withDisruptionTarget(context, pod, { status: 'True', ...disruption })
-      : pod
-    const failed: Pod = {
-      ...pod,
-      status: { ...status, phase: 'Failed', observedGeneration: trackedGeneration(context, pod) },
-    }
-    if (!(await ignoreNotFound(resource.updateStatus(failed, { signal })))) return
-  }
-  await ignoreNotFound(resource.delete(name, { gracePeriodSeconds: 0, preconditions: { uid }, signal }))
+async function failAndDelete(context: ConfirmedContext, pod: Pod, isOrphaned: boolean): Promise<void> {
+  const cause = { status: 'True', reason: 'DeletionByPodGC', message: 'PodGC: node no longer exists' }
+  const { status } = isOrphaned ? withDisruptionTarget(context, pod, cause) : pod
+  const failed = { ...status, phase: 'Failed', observedGeneration: trackedGeneration(context, pod) }
+  const resource = context.client.resource(podResource, pod.metadata.namespace)
+  const ended = isPodTerminal(pod) ? pod : await resource.updateStatus({ ...pod, status: failed })
+  await context.delete(podResource, ended, { gracePeriodSeconds: 0 })
 }

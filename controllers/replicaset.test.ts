@@ -6,7 +6,7 @@ import { forbidden, namespaceTerminating, timeout } from '../lib/api/meta/status
 import type { ReplicaSet } from '../lib/api/persisted.ts'
 import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { runs } from '../lib/platform/testing/runs.ts'
-import { uncertainGraceMs } from './framework/expectations.ts'
+import { uncertainGraceMs } from './framework/pod-control.ts'
 import { planReplicaSet, replicaSetStatus } from './replicaset.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { epochMs, podOf } from './testing/objects.ts'

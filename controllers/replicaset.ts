@@ -4,8 +4,6 @@
  *
  *   ReplicaSet and its pods ──planReplicaSet──► create n | delete these | nothing;  and the status
  *
- * A stale cache is safe: expectations block further writes until earlier ones are observed, deletions have
- * uid preconditions, and each reconcile reads the caches instead of the event.
  * Source: Kubernetes pkg/controller/replicaset/replica_set.go.
  */
 import { replicaSets } from '../lib/api/apps/replica-set.ts'
@@ -15,21 +13,19 @@ import type { Resource } from '../lib/api/kind.ts'
 import { removeCondition } from '../lib/api/meta/conditions.ts'
 import { controllerOf } from '../lib/api/meta/owner.ts'
 import { labelSelectorFrom, matchesLabels, selectorFromLabels } from '../lib/api/meta/selector.ts'
-import { isNamespaceTerminating } from '../lib/api/meta/status.ts'
 import type { Persisted, Pod, ReplicaSet } from '../lib/api/persisted.ts'
 import type { ReplicaSetCondition, ReplicaSetStatus } from '../lib/api/types.ts'
-import { type ApiObject, keyOf, splitKey } from '../lib/client/index.ts'
 import { messageOf } from '../lib/platform/assert.ts'
-import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from './framework/adoption.ts'
+import { addOwnerIndexes, adoptAndRelease, controllerIndex } from './framework/adoption.ts'
+import type { Reported } from './framework/clients.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { throwIfFailed } from './framework/errors.ts'
-import { Expectations } from './framework/expectations.ts'
-import { handleOwned } from './framework/owned.ts'
 import {
   createPods,
   deletePods,
   podBurstMax,
   podFromTemplate,
+  uncertainWaitMs,
   untilAvailableMs,
 } from './framework/pod-control.ts'
 import { rankForDeletion } from './framework/pod-ranking.ts'
@@ -104,7 +100,7 @@ function failureConditions(
 }
 
 /** The differences between ReplicaSets and ReplicationControllers. */
-export interface ReplicaKind<O extends ApiObject> {
+export interface ReplicaKind<O extends Reported> {
   /** Upstream's name of the controller. */
   readonly name: string
   /** Source of its events. */
@@ -115,32 +111,15 @@ export interface ReplicaKind<O extends ApiObject> {
 }
 
 /** Builds the controller for either kind. */
-export function replicaController<O extends ApiObject>(kind: ReplicaKind<O>): Controller {
+export function replicaController<O extends Reported>(kind: ReplicaKind<O>): Controller {
   return {
     name: kind.name,
-    start: (context) => {
-      const sets = context.informer(kind.resource)
-      const pods = context.informer(podResource)
-      addOwnerIndexes(pods)
-      sets.addIndex(controllerIndex, (set) => {
-        const owner = controllerOf(set)
-        return owner ? [owner.uid] : []
-      })
-      const expectations = new Expectations(context.platform.clock)
-      const queue = context.reconciler(kind.resource.kind.toLowerCase(), {
-        reconcile: (key, signal) => reconcile({ context, kind, expectations, key, signal }),
-      })
-      sets.onChange({
-        add: (set) => queue.add(keyOf(set)),
-        update: (_, set) => queue.add(keyOf(set)),
-      })
-      handleOwned({
-        owners: sets,
-        kind: kind.resource.kind,
-        selectorOf: (set) => labelSelectorFrom(kind.asReplicaSet(set).spec?.selector),
-        owned: pods,
-        queue,
-        expectations,
+    start: (setup) => {
+      addOwnerIndexes(setup.watch(podResource))
+      addOwnerIndexes(setup.watch(kind.resource))
+      setup.reconcileEach(kind.resource, {
+        name: kind.resource.kind.toLowerCase(),
+        reconcile: (context, object) => reconcile(context, kind, object),
       })
     },
   }
@@ -153,92 +132,60 @@ export const replicaSetController = replicaController({
   asReplicaSet: (set) => set,
 })
 
-/** The inputs of one reconcile. */
-interface SyncContext<O extends ApiObject> {
-  readonly context: ControllerContext
-  readonly kind: ReplicaKind<O>
-  readonly expectations: Expectations
-  readonly key: string
-  readonly signal: AbortSignal
-}
-
-async function reconcile<O extends ApiObject>(
-  syncContext: SyncContext<O>,
-): Promise<ReconcileResult | undefined> {
-  const { context, kind, expectations, key, signal } = syncContext
-  const { namespace, name } = splitKey(key)
-  const object = context.informer(kind.resource).get(namespace, name)
-  if (!object) return undefined
-  const mayAct = expectations.isSatisfied(object.metadata.uid)
-  const observed = await observe(syncContext, object)
-  const failure = mayAct ? await act(syncContext, object, observed) : undefined
-  const computed = replicaSetStatus(observed, failure, context.now())
-  // A reconcile that has to wait for its cache does not learn whether a failure is over.
-  const isWaiting = !mayAct && planReplicaSet(observed).type !== 'none'
-  const status = isWaiting ? { ...computed, conditions: observed.replicaSet.status?.conditions } : computed
-  if (!isSameStatus(status, observed.replicaSet.status)) {
-    await context.client.resource(kind.resource, namespace).updateStatus({ ...object, status }, { signal })
-  }
-  if (!isNamespaceTerminating(failure)) throwIfFailed(failure)
-  const retryAfterMs = expectations.retryAfterMs(object.metadata.uid)
-  if (retryAfterMs !== undefined) return { requeueAfterMs: retryAfterMs }
-  const { readyReplicas: ready, availableReplicas: available } = status
-  return { requeueAfterMs: untilAvailableMs(observed.replicaSet.spec?.minReadySeconds, { ready, available }) }
-}
-
-async function observe<O extends ApiObject>(
-  { context, kind, signal }: SyncContext<O>,
+async function reconcile<O extends Reported>(
+  context: ControllerContext,
+  kind: ReplicaKind<O>,
   object: Persisted<O>,
-): Promise<ObservedReplicaSet> {
-  const pods = context.informer(podResource)
+): Promise<ReconcileResult | void> {
+  const observed = await observe(context, kind, object)
+  if (!observed) return
+  const { spec, status: stored } = observed.replicaSet
+  const action = planReplicaSet(observed)
+  const waitMs = action.type === 'none' ? undefined : uncertainWaitMs(context, object)
+  let failure: unknown
+  if (action.type !== 'none' && waitMs === undefined) {
+    const confirmed = context.confirm()
+    if (!confirmed) return
+    const owner = { owner: object, component: kind.component }
+    const pod = podFromTemplate(spec?.template, object, kind.resource)
+    failure =
+      action.type === 'create'
+        ? await createPods(confirmed, owner, Array(action.count).fill(pod))
+        : await deletePods(confirmed, owner, action.pods)
+  }
+  const computed = replicaSetStatus(observed, failure, context.now())
+  // A reconcile that has to wait does not learn whether a failure is over.
+  const status = waitMs === undefined ? computed : { ...computed, conditions: stored?.conditions }
+  if (!isSameStatus(status, stored)) await context.reportStatus(kind.resource, { ...object, status })
+  throwIfFailed(failure)
+  const { readyReplicas: ready, availableReplicas: available } = status
+  return { requeueAfterMs: waitMs ?? untilAvailableMs(spec?.minReadySeconds, { ready, available }) }
+}
+
+async function observe<O extends Reported>(
+  context: ControllerContext,
+  kind: ReplicaKind<O>,
+  object: Persisted<O>,
+): Promise<ObservedReplicaSet | undefined> {
   const replicaSet = kind.asReplicaSet(object)
-  const claimed = await adoptAndRelease({
-    client: context.client,
+  const owned = await adoptAndRelease(context, {
     owner: object,
     ownerResource: kind.resource,
     resource: podResource,
     selector: labelSelectorFrom(replicaSet.spec?.selector),
-    candidates: candidatesFor(pods, object).filter(isPodActive),
-    signal,
+    isCandidate: isPodActive,
   })
-  // An adoption returns the pod's current state, which can be newer than the cache's.
-  const owned = claimed.filter(isPodActive)
-  // All ReplicaSets of the same Deployment, including this one.
-  const owner = controllerOf(object)
-  const sets = owner ? context.informer(kind.resource).byIndex(controllerIndex, owner.uid) : [object]
-  const siblings = sets.flatMap(({ metadata }) => pods.byIndex(controllerIndex, metadata.uid))
+  if (!owned) return undefined
+  const podsOf = ({ metadata }: Persisted<O>) =>
+    context.read(podResource).byIndex(controllerIndex, metadata.uid)
+  // All ReplicaSets of the same Deployment, including this one. Only a scale-down depends on their pods.
+  const owner = owned.length > (replicaSet.spec?.replicas ?? 1) ? controllerOf(object) : undefined
+  const sets = owner ? context.read(kind.resource).byIndex(controllerIndex, owner.uid) : undefined
   const terminating =
     kind.resource.kind === 'ReplicaSet' && context.features.gates.DeploymentReplicaSetTerminatingReplicas
-      ? pods
-          .byIndex(controllerIndex, object.metadata.uid)
-          .filter((pod) => pod.metadata.deletionTimestamp !== undefined && !isPodTerminal(pod)).length
+      ? podsOf(object).filter((pod) => pod.metadata.deletionTimestamp !== undefined && !isPodTerminal(pod))
+          .length
       : undefined
-  return {
-    replicaSet,
-    pods: owned,
-    terminating,
-    siblings: siblings.filter(isPodActive),
-    nowMs: context.nowMs(),
-  }
-}
-
-async function act<O extends ApiObject>(
-  { context, kind, expectations, signal }: SyncContext<O>,
-  owner: Persisted<O>,
-  observed: ObservedReplicaSet,
-): Promise<unknown> {
-  const action = planReplicaSet(observed)
-  const recorder = context.recorder(kind.component)
-  const control = { client: context.client, recorder, expectations, random: context.platform.random }
-  switch (action.type) {
-    case 'create': {
-      const pod = podFromTemplate(observed.replicaSet.spec?.template, owner, kind.resource)
-      const pods = Array.from({ length: action.count }, () => pod)
-      return createPods(control, { owner, pods, signal })
-    }
-    case 'delete':
-      return deletePods(control, { owner, pods: action.pods, signal })
-    case 'none':
-      return undefined
-  }
+  const siblings = sets?.flatMap(podsOf).filter(isPodActive) ?? owned
+  return { replicaSet, pods: owned, terminating, siblings, nowMs: context.nowMs() }
 }

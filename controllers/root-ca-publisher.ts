@@ -6,15 +6,9 @@
 import { configMaps } from '../lib/api/core/config-map.ts'
 import { namespaces } from '../lib/api/core/namespace.ts'
 import { deepEqual } from '../lib/api/meta/json.ts'
+import type { Namespace } from '../lib/api/persisted.ts'
 import type { ConfigMap } from '../lib/api/types.ts'
-import { keyOf } from '../lib/client/index.ts'
-import {
-  afterCreate,
-  type Controller,
-  type ControllerContext,
-  type ReconcileResult,
-} from './framework/controller.ts'
-import { createOnce, ignoreNotFound } from './framework/errors.ts'
+import type { Controller, ControllerContext } from './framework/controller.ts'
 import { isActiveNamespace } from './service-account.ts'
 
 export const rootCaName = 'kube-root-ca.crt'
@@ -46,30 +40,17 @@ const published = { fieldSelector: `metadata.name=${rootCaName}` }
 
 export const rootCaPublisher: Controller = {
   name: 'root-ca-certificate-publisher-controller',
-  start: (context) => {
-    const queue = context.reconciler('root-ca', {
-      reconcile: (name, signal) => reconcile(context, name, signal),
-    })
-    context.informer(namespaces).onChange({
-      add: (namespace) => queue.add(keyOf(namespace)),
-      update: (_, namespace) => queue.add(keyOf(namespace)),
-    })
-    const enqueue = ({ metadata }: ConfigMap) => queue.add(metadata.namespace ?? '')
-    context.informer(configMaps, published).onChange({ update: (_, map) => enqueue(map), delete: enqueue })
+  start: (setup) => {
+    setup.watch(configMaps, published)
+    setup.reconcileEach(namespaces, { name: 'root-ca', when: isActiveNamespace, reconcile })
   },
 }
 
-async function reconcile(
-  context: ControllerContext,
-  namespace: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  if (!isActiveNamespace(context.informer(namespaces).get(undefined, namespace))) return undefined
-  const existing = context.informer(configMaps, published).get(namespace, rootCaName)
-  const wanted = planRootCa(namespace, context.config.rootCa, existing)
-  if (!wanted) return undefined
-  const maps = context.client.resource(configMaps, namespace)
-  if (existing) await ignoreNotFound(maps.update(wanted, { signal }))
-  else await createOnce(maps.create(wanted, { signal }))
-  return existing ? undefined : afterCreate
+async function reconcile(context: ControllerContext, { metadata: { name } }: Namespace): Promise<void> {
+  const wanted = planRootCa(
+    name,
+    context.config.rootCa,
+    context.read(configMaps, published).get(name, rootCaName),
+  )
+  if (wanted) await context.publish(configMaps, wanted)
 }

@@ -44,7 +44,8 @@ t.test('the token of a recreated ServiceAccount is kept while the cache shows th
   api.set(serviceAccounts, account)
   await world.run(3000)
   const recreated = { ...account, metadata: { ...account.metadata, uid: 'uid-new' } }
-  api.serve = (path) => (path.endsWith('/serviceaccounts/robot') ? recreated : undefined)
+  api.silenceWatches(serviceAccounts)
+  api.set(serviceAccounts, recreated)
   const annotations = { ...secret.metadata.annotations, 'kubernetes.io/service-account.uid': 'uid-new' }
   api.set(secrets, { ...secret, metadata: { ...secret.metadata, annotations } })
   await world.run(3000)

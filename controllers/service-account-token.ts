@@ -6,16 +6,10 @@
 import { secrets } from '../lib/api/core/secret.ts'
 import { serviceAccounts } from '../lib/api/core/service-account.ts'
 import type { Secret, ServiceAccount } from '../lib/api/persisted.ts'
-import { keyOf, splitKey } from '../lib/client/index.ts'
-import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
+import { keyOf } from '../lib/client/index.ts'
 import { accountTokenMethodOf, keyIdOf, signJwt } from '../lib/platform/cryptography/jwt.ts'
-import {
-  afterCacheMiss,
-  type Controller,
-  type ControllerContext,
-  type ReconcileResult,
-} from './framework/controller.ts'
-import { ignoreNotFound } from './framework/errors.ts'
+import type { Controller, ControllerContext } from './framework/controller.ts'
+import { unlessChanged } from './framework/errors.ts'
 
 export const tokenSecretType = 'kubernetes.io/service-account-token'
 export const tokenSecrets = { fieldSelector: `type=${tokenSecretType}` }
@@ -70,47 +64,29 @@ function toBase64(text: string): string {
 /** Does nothing without a private key. */
 export const serviceAccountTokenController: Controller = {
   name: 'serviceaccount-token-controller',
-  start: (context) => {
-    const { serviceAccountPrivateKey } = context.config
-    if (serviceAccountPrivateKey === undefined) return
-    const queue = context.reconciler('serviceaccount-token', {
-      reconcile: (key, signal) => reconcile(context, serviceAccountPrivateKey, key, signal),
+  start: (setup) => {
+    const { serviceAccountPrivateKey: privateKey } = setup.config
+    if (privateKey === undefined) return
+    setup.watch(serviceAccounts)
+    setup.reconcileEach(secrets, {
+      name: 'serviceaccount-token',
+      scope: tokenSecrets,
+      reconcile: (context, secret) => reconcile(context, privateKey, secret),
     })
-    const all = context.informer(secrets, tokenSecrets)
-    const enqueue = (secret: Secret) => queue.add(keyOf(secret))
-    const references = context.reconciler('serviceaccount-token-references', {
-      reconcile: (key, signal) => removeReference(context, key, signal),
-    })
-    all.onChange({
-      add: enqueue,
-      update: (_, secret) => enqueue(secret),
-      delete: (secret) =>
-        references.add(`${keyOf(secret)}/${secret.metadata.annotations?.[accountNameAnnotation]}`),
-    })
-    context.informer(serviceAccounts).onChange({
-      add: ({ metadata }) => all.list(metadata.namespace).forEach(enqueue),
-      delete: ({ metadata }) => all.list(metadata.namespace).forEach(enqueue),
+    const keys = (secret: Secret) => [
+      `${keyOf(secret)}/${secret.metadata.annotations?.[accountNameAnnotation]}`,
+    ]
+    setup.reconcileKeys({
+      name: 'serviceaccount-token-references',
+      sources: [setup.keysOf(secrets, { scope: tokenSecrets, keys })],
+      reconcile: removeReference,
     })
   },
 }
 
-async function reconcile(
-  context: ControllerContext,
-  privateKey: string,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | void> {
-  const { namespace, name } = splitKey(key)
-  const secret = context.informer(secrets, tokenSecrets).get(namespace, name)
-  if (!secret) return
-  const accountName = secret.metadata.annotations?.[accountNameAnnotation] ?? ''
-  const accountUid = secret.metadata.annotations?.[accountUidAnnotation]
-  const named = context.informer(serviceAccounts).get(namespace, accountName)
-  const cached = accountUid === undefined || named?.metadata.uid === accountUid ? named : undefined
-  const accounts = context.client.resource(serviceAccounts, namespace)
-  // Confirm a missing or replaced ServiceAccount with a live read before deleting its token.
-  const account =
-    cached ?? (accountName === '' ? undefined : await ignoreNotFound(accounts.get(accountName, { signal })))
+async function reconcile(context: ControllerContext, privateKey: string, secret: Secret): Promise<void> {
+  const { namespace, annotations } = secret.metadata
+  const account = context.read(serviceAccounts).get(namespace, annotations?.[accountNameAnnotation] ?? '')
   const { crypto } = context.platform
   const sign = (claims: Readonly<Record<string, string>>): string => {
     const publicKey = crypto.publicKeyOf(privateKey)
@@ -118,22 +94,18 @@ async function reconcile(
     return signJwt(crypto, { method, privateKey, keyId: keyIdOf(crypto, publicKey) }, claims)
   }
   const action = planTokenSecret({ secret, account, rootCa: context.config.rootCa, sign })
-  const resource = context.client.resource(secrets, namespace)
-  const { uid, resourceVersion } = secret.metadata
-  if (action.type === 'update') await ignoreNotFound(resource.update(action.secret, { signal }))
-  if (action.type === 'delete') {
-    await ignoreNotFound(resource.delete(name, { preconditions: { uid, resourceVersion }, signal }))
-  }
-  sometimes('tokens: a live read finds an account that the cache lacks', Boolean(account && !cached))
-  if (account && !cached) return afterCacheMiss
+  // A token for an account that has just been replaced would be deleted with its Secret.
+  const confirmed = action.type === 'none' ? undefined : context.confirm()
+  if (confirmed && action.type === 'update') await confirmed.publish(secrets, action.secret)
+  else if (confirmed) await unlessChanged(confirmed.delete(secrets, secret))
 }
 
 /** Takes a deleted token out of its account's `secrets`. The key is `namespace/secret/account`. */
-async function removeReference(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
+async function removeReference(context: ControllerContext, key: string): Promise<void> {
   const [namespace, secretName = '', accountName = ''] = key.split('/')
-  const account = context.informer(serviceAccounts).get(namespace, accountName)
+  if (context.read(secrets, tokenSecrets).get(namespace, secretName)) return
+  const account = context.read(serviceAccounts).get(namespace, accountName)
   if (!account?.secrets?.some(({ name }) => name === secretName)) return
-  if (context.informer(secrets, tokenSecrets).get(namespace, secretName)) return
   const next = { ...account, secrets: account.secrets.filter(({ name }) => name !== secretName) }
-  await ignoreNotFound(context.client.resource(serviceAccounts, namespace).update(next, { signal }))
+  await context.confirm()?.publish(serviceAccounts, next)
 }

@@ -5,56 +5,28 @@
 import { namespaces } from '../lib/api/core/namespace.ts'
 import { serviceAccounts } from '../lib/api/core/service-account.ts'
 import type { Namespace } from '../lib/api/persisted.ts'
-import { keyOf } from '../lib/client/index.ts'
-import {
-  afterCreate,
-  type Controller,
-  type ControllerContext,
-  type ReconcileResult,
-} from './framework/controller.ts'
-import { createOnce } from './framework/errors.ts'
+import type { Controller, ControllerContext } from './framework/controller.ts'
 
 const accountName = 'default'
 
 /** Whether objects can be created in the namespace. */
-export function isActiveNamespace(namespace: Namespace | undefined): namespace is Namespace {
-  return namespace !== undefined && namespace.metadata.deletionTimestamp === undefined
+export function isActiveNamespace({ metadata }: Namespace): boolean {
+  return metadata.deletionTimestamp === undefined
 }
 
 export const serviceAccountController: Controller = {
   name: 'serviceaccount-controller',
-  start: (context) => {
-    const all = context.informer(namespaces)
-    const accounts = context.informer(serviceAccounts)
-    const queue = context.reconciler('serviceaccount', {
-      reconcile: (name, signal) => reconcile(context, name, signal),
-    })
-    all.onChange({
-      add: (namespace) => queue.add(keyOf(namespace)),
-      update: (_, namespace) => queue.add(keyOf(namespace)),
-    })
-    accounts.onChange({
-      delete: ({ metadata }) => {
-        if (metadata.name === accountName) queue.add(metadata.namespace ?? '')
-      },
-    })
+  start: (setup) => {
+    setup.watch(serviceAccounts)
+    setup.reconcileEach(namespaces, { name: 'serviceaccount', when: isActiveNamespace, reconcile })
   },
 }
 
 async function reconcile(
   context: ControllerContext,
-  namespace: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  if (!isActiveNamespace(context.informer(namespaces).get(undefined, namespace))) return undefined
-  if (context.informer(serviceAccounts).get(namespace, accountName)) return undefined
-  await createOnce(
-    context.client
-      .resource(serviceAccounts, namespace)
-      .create(
-        { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: accountName, namespace } },
-        { signal },
-      ),
-  )
-  return afterCreate
+  { metadata: { name: namespace } }: Namespace,
+): Promise<void> {
+  if (context.read(serviceAccounts).get(namespace, accountName)) return
+  const metadata = { name: accountName, namespace }
+  await context.publish(serviceAccounts, { apiVersion: 'v1', kind: 'ServiceAccount', metadata })
 }

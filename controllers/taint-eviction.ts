@@ -10,16 +10,21 @@ import { nodes } from '../lib/api/core/node.ts'
 import { pods as podResource } from '../lib/api/core/pod.ts'
 import { isSameTaint, toleratesTaint } from '../lib/api/core/taints.ts'
 import { findCondition } from '../lib/api/meta/conditions.ts'
-import { deepEqual } from '../lib/api/meta/json.ts'
 import { parseTime } from '../lib/api/meta/time.ts'
 import type { Node, Pod } from '../lib/api/persisted.ts'
 import type { Taint } from '../lib/api/types.ts'
-import { keyOf, splitKey } from '../lib/client/index.ts'
+import { keyOf } from '../lib/client/index.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
-import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
+import type {
+  ConfirmedContext,
+  Controller,
+  ControllerContext,
+  ReconcileResult,
+} from './framework/controller.ts'
 import { withDisruptionTarget } from './framework/disruption-target.ts'
-import { ignoreNotFound } from './framework/errors.ts'
-import { addNodeNameIndex, nodeNameIndex } from './framework/pods-by-node.ts'
+import { throwIfFailed, unlessChanged } from './framework/errors.ts'
+import { nodeNameIndex, watchPodsByNode } from './framework/pods-by-node.ts'
+import { inBatches } from './framework/slow-start.ts'
 
 /** The eviction time in Unix milliseconds; undefined if the taints are tolerated forever. Pure. */
 export function evictionMs(
@@ -59,51 +64,29 @@ type TaintsByNode = Map<string, readonly SeenTaint[]>
 /** A new leader gives a node this long to come back, because the whole cluster may have been down. */
 const takeoverGraceMs = 30_000
 
-interface State {
-  readonly tainted: TaintsByNode
-  /** The uids of the pods that are going to be evicted. */
-  readonly pending: Set<string>
-  /** The uids of evicted pods that are still terminating. */
-  readonly evicted: Set<string>
-}
-
 const controllerName = 'taint-eviction-controller'
+const taintManager = { manager: 'TaintManager', component: controllerName, label: 'Taint manager' }
 
 export const taintEvictionController: Controller = {
   name: controllerName,
-  start: (context) => {
-    addNodeNameIndex(context)
-    const pods = context.informer(podResource)
+  start: (setup) => {
+    watchPodsByNode(setup)
     const tainted: TaintsByNode = new Map()
-    const pending = new Set<string>()
-    const evicted = new Set<string>()
-    const queue = context.reconciler('taint-eviction', {
-      reconcile: (key, signal) => reconcile(context, { tainted, pending, evicted }, key, signal),
-    })
-    const enqueueForNode = (node: Node, isInherited = false) => {
-      const name = keyOf(node)
-      const known = tainted.get(name) ?? []
-      const taints = datedTaints(node, known, { now: context.now(), isInherited })
-      if (deepEqual(taints, known)) return
-      if (taints.length === 0) tainted.delete(name)
-      else tainted.set(name, taints)
-      for (const pod of pods.byIndex(nodeNameIndex, name)) queue.add(keyOf(pod))
+    // A reconcile could miss that a taint was removed and added again, which restarts the tolerations.
+    const noteTaints = (node: Node, isInherited: boolean): void => {
+      const taints = datedTaints(node, tainted.get(keyOf(node)) ?? [], { now: setup.now(), isInherited })
+      if (taints.length === 0) tainted.delete(keyOf(node))
+      else tainted.set(keyOf(node), taints)
     }
-    context.informer(nodes).onChange({
-      add: (node) => enqueueForNode(node, true),
-      update: (_, node) => enqueueForNode(node),
+    setup.watch(nodes).onChange({
+      add: (node) => noteTaints(node, true),
+      update: (_, node) => noteTaints(node, false),
       delete: (node) => tainted.delete(keyOf(node)),
     })
-    const enqueueForPod = (pod: Pod) => {
-      if (tainted.has(pod.spec?.nodeName ?? '')) queue.add(keyOf(pod))
-    }
-    pods.onChange({
-      add: enqueueForPod,
-      update: (_, pod) => enqueueForPod(pod),
-      delete: (pod) => {
-        evicted.delete(pod.metadata.uid)
-        cancel(context, pending, pod)
-      },
+    setup.reconcileEach(nodes, {
+      name: 'taint-eviction',
+      only: ({ spec }) => spec?.taints,
+      reconcile: (context, node) => reconcile(context, node, tainted.get(keyOf(node)) ?? []),
     })
   },
 }
@@ -135,55 +118,60 @@ function dueMs(pod: Pod, taints: readonly SeenTaint[], nowMs: number): number | 
   return times.length > 0 ? Math.min(...times) : undefined
 }
 
+/** By uid, the pods that wait for their eviction, and the evicted ones that are still terminating. */
+const noEvictions = () => ({ pending: new Map<string, Pod>(), evicted: new Set<string>() })
+
 async function reconcile(
   context: ControllerContext,
-  { tainted, pending, evicted }: State,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const { namespace, name } = splitKey(key)
-  const pod = context.informer(podResource).get(namespace, name)
-  if (!pod || evicted.has(pod.metadata.uid)) return undefined
-  const atMs = dueMs(pod, tainted.get(pod.spec?.nodeName ?? '') ?? [], context.nowMs())
-  if (atMs === undefined) {
-    cancel(context, pending, pod)
-    return undefined
+  node: Node,
+  taints: readonly SeenTaint[],
+): Promise<ReconcileResult | void> {
+  const memory = context.memory(noEvictions)
+  const nowMs = context.nowMs()
+  const pods = taints.length > 0 ? context.read(podResource).byIndex(nodeNameIndex, keyOf(node)) : []
+  const uidOf = ({ metadata }: Pod): string => metadata.uid
+  memory.evicted = new Set(pods.map(uidOf).filter((uid) => memory.evicted.has(uid)))
+  const timesMs = new Map<Pod, number>()
+  for (const pod of pods) {
+    const atMs = memory.evicted.has(uidOf(pod)) ? undefined : dueMs(pod, taints, nowMs)
+    if (atMs !== undefined) timesMs.set(pod, atMs)
   }
-  pending.add(pod.metadata.uid)
-  sometimes('taint eviction: a toleration delays an eviction', atMs > context.nowMs())
-  if (atMs > context.nowMs()) return { requeueAfterMs: atMs - context.nowMs() }
-  pending.delete(pod.metadata.uid)
-  await evictPod(
-    context,
-    pod,
-    { manager: 'TaintManager', component: controllerName, label: 'Taint manager' },
-    signal,
-  )
-  if (context.informer(podResource).get(namespace, name)?.metadata.uid === pod.metadata.uid)
-    evicted.add(pod.metadata.uid)
-  return undefined
+  const condemned = new Set([...timesMs.keys()].map(uidOf))
+  for (const [uid, pod] of memory.pending) if (!condemned.has(uid)) reportCancellation(context, pod)
+  const later = [...timesMs].filter(([, atMs]) => atMs > nowMs)
+  sometimes('taint eviction: a toleration delays an eviction', later.length > 0)
+  memory.pending = new Map(later.map(([pod]) => [uidOf(pod), pod]))
+  const due = [...timesMs].flatMap(([pod, atMs]) => (atMs <= nowMs ? [pod] : []))
+  const confirmed = due.length > 0 ? context.confirm() : undefined
+  if (confirmed) {
+    const errors = await inBatches(due, async (pod) => {
+      if (await evictPod(confirmed, pod, taintManager)) memory.evicted.add(uidOf(pod))
+    })
+    throwIfFailed(errors[0])
+  }
+  if (later.length > 0)
+    return { requeueAfterMs: Math.min(...later.map(([, atMs]) => atMs)) - context.nowMs() }
 }
 
-function cancel(context: ControllerContext, pending: Set<string>, pod: Pod): void {
-  if (!pending.delete(pod.metadata.uid)) return
-  context
-    .recorder(controllerName)
-    .event(pod, 'Normal', 'TaintManagerEviction', `Cancelling deletion of Pod ${keyOf(pod)}`)
+function reportCancellation(context: ControllerContext, pod: Pod): void {
+  const message = `Cancelling deletion of Pod ${keyOf(pod)}`
+  context.recorder(controllerName).event(pod, 'Normal', 'TaintManagerEviction', message)
 }
 
-/** The third argument holds the names by which upstream's events and conditions call the controller. */
+/**
+ * The third argument holds the names by which upstream's events and conditions call the controller. Returns
+ * false if the pod has changed or gone since it was read.
+ */
 export async function evictPod(
-  context: ControllerContext,
+  context: ConfirmedContext,
   pod: Pod,
   { manager, component, label }: Readonly<Record<'manager' | 'component' | 'label', string>>,
-  signal: AbortSignal,
-): Promise<void> {
-  const { name, namespace, uid, deletionTimestamp } = pod.metadata
+): Promise<boolean> {
+  const { name, namespace, deletionTimestamp } = pod.metadata
   const reason = `DeletionBy${manager}`
   // An earlier leader has evicted it.
   if (deletionTimestamp && findCondition(pod.status?.conditions, 'DisruptionTarget')?.reason === reason)
-    return
-  const resource = context.client.resource(podResource, namespace)
+    return true
   const message = `Marking for deletion Pod ${namespace}/${name}`
   context.recorder(component).event(pod, 'Normal', `${manager}Eviction`, message)
   const marked = withDisruptionTarget(context, pod, {
@@ -191,6 +179,6 @@ export async function evictPod(
     reason,
     message: `${label}: deleting due to NoExecute taint`,
   })
-  if (!(await ignoreNotFound(resource.updateStatus(marked, { signal })))) return
-  await ignoreNotFound(resource.delete(name, { preconditions: { uid }, signal }))
+  const written = context.client.resource(podResource, namespace).updateStatus(marked)
+  return unlessChanged(written.then((latest) => context.delete(podResource, latest)))
 }

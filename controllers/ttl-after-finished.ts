@@ -5,10 +5,8 @@
 import { jobs } from '../lib/api/batch/job.ts'
 import { parseTime } from '../lib/api/meta/time.ts'
 import type { Job } from '../lib/api/persisted.ts'
-import { keyOf, splitKey } from '../lib/client/index.ts'
-import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
-import { ignoreNotFound } from './framework/errors.ts'
+import { unlessChanged } from './framework/errors.ts'
 
 /** When the Job expires; undefined if it has no TTL or has not finished. Pure. */
 export function expiryMs(job: Job): number | undefined {
@@ -24,41 +22,15 @@ export function expiryMs(job: Job): number | undefined {
 
 export const ttlAfterFinishedController: Controller = {
   name: 'ttl-after-finished-controller',
-  start: (context) => {
-    const queue = context.reconciler('ttl-after-finished', {
-      reconcile: (key, signal) => reconcile(context, key, signal),
-    })
-    const enqueue = (job: Job) => {
-      if (expiryMs(job) !== undefined) queue.add(keyOf(job))
-    }
-    context.informer(jobs).onChange({
-      add: enqueue,
-      update: (_, job) => enqueue(job),
-      delete: (job) => queue.cancelDelay(keyOf(job)),
-    })
+  start: (setup) => {
+    const when = (job: Job): boolean => expiryMs(job) !== undefined
+    setup.reconcileEach(jobs, { name: 'ttl-after-finished', when, reconcile })
   },
 }
 
-async function reconcile(
-  context: ControllerContext,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const { namespace, name } = splitKey(key)
-  const resource = context.client.resource(jobs, namespace)
-  const cached = context.informer(jobs).get(namespace, name)
-  const cachedExpiryMs = cached && expiryMs(cached)
-  if (cachedExpiryMs === undefined) return undefined
-  if (cachedExpiryMs > context.nowMs()) return { requeueAfterMs: cachedExpiryMs - context.nowMs() }
-  // The TTL may have changed, so check the live object before deleting.
-  const live = await ignoreNotFound(resource.get(name, { signal }))
-  const liveExpiryMs = live && expiryMs(live)
-  sometimes('ttl: a live read finds a Job that does not expire', live !== undefined && !liveExpiryMs)
-  if (!live || liveExpiryMs === undefined) return undefined
-  sometimes('ttl: a live read finds a longer TTL', liveExpiryMs > context.nowMs())
-  if (liveExpiryMs > context.nowMs()) return { requeueAfterMs: liveExpiryMs - context.nowMs() }
-  const { uid, resourceVersion } = live.metadata
-  const preconditions = { uid, resourceVersion }
-  await ignoreNotFound(resource.delete(name, { propagationPolicy: 'Foreground', preconditions, signal }))
-  return undefined
+async function reconcile(context: ControllerContext, job: Job): Promise<ReconcileResult | void> {
+  const leftMs = (expiryMs(job) ?? Infinity) - context.nowMs()
+  if (leftMs > 0) return { requeueAfterMs: leftMs }
+  const confirmed = context.confirm()
+  if (confirmed) await unlessChanged(confirmed.delete(jobs, job, { propagationPolicy: 'Foreground' }))
 }

@@ -12,8 +12,14 @@ import type { HorizontalPodAutoscaler, Named, Pod } from '../../lib/api/persiste
 import type { HorizontalPodAutoscalerStatus, MetricSpec, Scale } from '../../lib/api/types.ts'
 import { keyOf, splitKey } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type {
+  ConfirmedContext,
+  Controller,
+  ControllerContext,
+  ReconcileResult,
+} from '../framework/controller.ts'
 import { ignoreNotFound, refusalOf } from '../framework/errors.ts'
+import { nothing } from '../framework/reads.ts'
 import { findResource } from '../framework/resource-lookup.ts'
 import { emptyHistory, type Reason, type ScaleHistory, withChange } from './behavior.ts'
 import {
@@ -29,76 +35,59 @@ import type { Reading } from './proposal.ts'
 const syncPeriodMs = 15_000
 const component = 'horizontal-pod-autoscaler'
 
-interface ScalingRecord {
-  readonly history: ScaleHistory
-  /** The target's selector, used to detect HPAs that control the same pods. */
-  readonly selector: string
-}
+/** By the key of the HPA, its target's selector, which shows if two HPAs control the same pods. */
+type Selectors = Map<string, string>
 
-interface State {
-  readonly context: ControllerContext
-  readonly records: Map<string, ScalingRecord>
-}
+const noHistory = (): { history?: ScaleHistory } => ({})
 
 export const horizontalPodAutoscalerController: Controller = {
   name: 'horizontal-pod-autoscaler-controller',
-  start: (context) => {
-    const state: State = { context, records: new Map() }
-    context.informer(podResource)
-    const queue = context.reconciler('horizontalpodautoscaler', {
-      reconcile: (key, signal) => reconcile(state, key, signal),
-    })
-    context.informer(horizontalPodAutoscalers).onChange({
-      add: (autoscaler) => queue.add(keyOf(autoscaler)),
-      update: (previous, next) => {
-        if (!deepEqual(previous.spec, next.spec)) queue.add(keyOf(next))
-      },
-      delete: (autoscaler) => state.records.delete(keyOf(autoscaler)),
+  start: (setup) => {
+    const selectors: Selectors = new Map()
+    setup.watch(podResource)
+    setup.reconcileEach(horizontalPodAutoscalers, {
+      name: 'horizontalpodautoscaler',
+      // Each reconcile adds a recommendation, so neither the status nor the pods may cause one.
+      only: ({ spec }) => spec,
+      reconcile: (context, autoscaler) => reconcile({ context, selectors, autoscaler }),
     })
   },
 }
 
 /** The inputs of one reconcile. */
 interface SyncContext {
-  readonly state: State
-  readonly key: string
+  readonly context: ControllerContext
+  readonly selectors: Selectors
   readonly autoscaler: HorizontalPodAutoscaler
-  readonly signal: AbortSignal
 }
 
-async function reconcile(
-  state: State,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const { context } = state
-  const { namespace, name } = splitKey(key)
-  const autoscaler = context.informer(horizontalPodAutoscalers).get(namespace, name)
-  if (!autoscaler) return undefined
-  const status = await follow({ state, key, autoscaler, signal })
-  if (!deepEqual(status, autoscaler.status ?? {})) {
-    const resource = context.client.resource(horizontalPodAutoscalers, namespace)
-    const refusal = await refusalOf(
-      ignoreNotFound(resource.updateStatus({ ...autoscaler, status }, { signal })),
-    )
+async function reconcile(syncContext: SyncContext): Promise<ReconcileResult> {
+  const { context, autoscaler } = syncContext
+  const status = await follow(syncContext)
+  if (status && !deepEqual(status, autoscaler.status ?? {})) {
+    const written = context.reportStatus(horizontalPodAutoscalers, { ...autoscaler, status })
+    const refusal = await refusalOf(ignoreNotFound(written))
     if (refusal)
       context.recorder(component).event(autoscaler, 'Warning', 'FailedUpdateStatus', messageOf(refusal))
   }
   return { requeueAfterMs: syncPeriodMs }
 }
 
-/** Rescales the target if necessary and returns the status. Failures become conditions and events. */
-async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscalerStatus> {
-  const { state, key, autoscaler, signal } = syncContext
-  const { context, records } = state
+/**
+ * Rescales the target if necessary and returns the status. Failures become conditions and events. Returns
+ * undefined if a rescale is not confirmed.
+ */
+async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscalerStatus | undefined> {
+  const { context, selectors, autoscaler } = syncContext
   const target = await readTarget(syncContext)
   if ('failure' in target) return withoutScale(syncContext, target.failure)
   const { scale } = target
   const size = { specReplicas: scale.spec?.replicas ?? 0, statusReplicas: scale.status?.replicas ?? 0 }
   const selector = scale.status?.selector ?? ''
   const first = { ...emptyHistory, recommendations: [{ atMs: context.nowMs(), replicas: size.specReplicas }] }
-  const history = records.get(key)?.history ?? first
-  records.set(key, { history, selector })
+  const memory = context.memory(noHistory)
+  const history = (memory.history ??= first)
+  selectors.set(keyOf(autoscaler), selector)
   let pods: readonly Pod[] = []
   let readings: readonly Reading[] = []
   if (needsMetrics(autoscaler, size)) {
@@ -106,14 +95,19 @@ async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscaler
     if ('reason' in selected) return withoutPods(syncContext, scale, selected)
     pods = selected.pods
     const { namespace = '' } = autoscaler.metadata
-    const scope = { client: context.client, namespace, selector, signal }
+    const scope = { client: context.client, namespace, selector }
     readings = await Promise.all((autoscaler.spec?.metrics ?? []).map((metric) => readMetric(scope, metric)))
+    context.signal.throwIfAborted()
   }
   const plan = planAutoscaler({ autoscaler, scale: size, pods, readings, history, nowMs: context.nowMs() })
+  const confirmed = plan.rescale && context.confirm()
+  if (plan.rescale && !confirmed) return undefined
   const recorder = context.recorder(component)
   for (const { type, reason, message } of plan.events) recorder.event(autoscaler, type, reason, message)
-  records.set(key, { history: plan.history, selector })
-  return plan.rescale ? await rescale(syncContext, target, { plan, rescale: plan.rescale }) : plan.status
+  memory.history = plan.history
+  return confirmed && plan.rescale
+    ? rescale(confirmed, autoscaler, target, { plan, rescale: plan.rescale })
+    : plan.status
 }
 
 interface Target {
@@ -122,31 +116,27 @@ interface Target {
 }
 
 async function readTarget({
-  state: { context },
+  context,
   autoscaler,
-  signal,
 }: SyncContext): Promise<Target | { readonly failure: string }> {
   const reference = autoscaler.spec?.scaleTargetRef ?? { kind: '', name: '' }
   try {
-    const resource = await findResource(context.client, reference, signal)
+    const resource = await findResource(context.client, reference)
     if (!resource)
       return { failure: `no matches for kind "${reference.kind}" in "${reference.apiVersion ?? 'v1'}"` }
     const scales = context.client.resource(resource, autoscaler.metadata.namespace)
     return {
       resource,
-      scale: trusted<Named<Scale>>(await scales.getSubresource(reference.name, 'scale', { signal })),
+      scale: trusted<Named<Scale>>(await scales.getSubresource(reference.name, 'scale')),
     }
   } catch (error) {
-    if (signal.aborted) throw error
+    if (context.signal.aborted) throw error
     return { failure: messageOf(error) }
   }
 }
 
 /** Reports that the target's scale cannot be read. */
-function withoutScale(
-  { state: { context }, autoscaler }: SyncContext,
-  cause: string,
-): HorizontalPodAutoscalerStatus {
+function withoutScale({ context, autoscaler }: SyncContext, cause: string): HorizontalPodAutoscalerStatus {
   const reason = 'FailedGetScale'
   context.recorder(component).event(autoscaler, 'Warning', reason, cause)
   const message = `the HPA controller was unable to get the target's current scale: ${cause}`
@@ -156,7 +146,7 @@ function withoutScale(
 
 /** Reports that the target's selector is unusable. */
 function withoutPods(
-  { state: { context }, autoscaler }: SyncContext,
+  { context, autoscaler }: SyncContext,
   scale: Scale,
   { reason, message }: Reason,
 ): HorizontalPodAutoscalerStatus {
@@ -171,7 +161,7 @@ function withoutPods(
 
 /** Selects the target's pods. Fails if the selector is invalid or overlaps with another HPA's. */
 function selectPods(
-  { state: { context, records }, key, autoscaler }: SyncContext,
+  { context, selectors, autoscaler }: SyncContext,
   text: string,
 ): { readonly pods: readonly Pod[] } | { readonly reason: string; readonly message: string } {
   if (text === '')
@@ -179,13 +169,15 @@ function selectPods(
   const { namespace } = autoscaler.metadata
   try {
     const selector = parseLabelSelector(text)
-    const pods = context
-      .informer(podResource)
-      .list(namespace)
-      .filter(({ metadata }) => matchesLabels(selector, metadata.labels))
-    const others = [...records].filter(([other, record]) => {
-      if (other === key || record.selector === '' || splitKey(other).namespace !== namespace) return false
-      const theirs = parseLabelSelector(record.selector)
+    const isSelected = ({ metadata }: Pod): boolean => matchesLabels(selector, metadata.labels)
+    const pods = context.read(podResource).only(nothing).list(namespace, isSelected)
+    const key = keyOf(autoscaler)
+    const others = [...selectors].filter(([other, otherText]) => {
+      const { namespace: otherNamespace, name } = splitKey(other)
+      if (!context.read(horizontalPodAutoscalers).only(nothing).get(otherNamespace, name))
+        selectors.delete(other)
+      if (other === key || !selectors.get(other) || otherNamespace !== namespace) return false
+      const theirs = parseLabelSelector(otherText)
       return pods.some(({ metadata }) => matchesLabels(theirs, metadata.labels))
     })
     if (others.length === 0) return { pods }
@@ -214,7 +206,6 @@ async function readMetric(scope: MetricsScope, metric: MetricSpec): Promise<Read
     if (external) return { type: 'value', milli: await readExternalMetric(scope, external.metric) }
     return { type: 'error', message: `unknown metric source type "${metric.type}"` }
   } catch (error) {
-    if (scope.signal.aborted) throw error
     return { type: 'error', message: messageOf(error) }
   }
 }
@@ -225,7 +216,8 @@ function podsReading(readings: Awaited<ReturnType<typeof readResourceMetric>>): 
 
 /** Updates the scale and returns the resulting status. */
 async function rescale(
-  { state: { context, records }, key, autoscaler, signal }: SyncContext,
+  context: ConfirmedContext,
+  autoscaler: HorizontalPodAutoscaler,
   { resource, scale }: Target,
   { plan, rescale: wanted }: { plan: AutoscalerPlan; rescale: { replicas: number; reason: string } },
 ): Promise<HorizontalPodAutoscalerStatus> {
@@ -237,9 +229,9 @@ async function rescale(
   const scales = context.client.resource(resource, autoscaler.metadata.namespace)
   try {
     const next = { ...scale, spec: { ...scale.spec, replicas } }
-    await scales.updateSubresource(scale.metadata.name, 'scale', next, { signal })
+    await scales.updateSubresource(scale.metadata.name, 'scale', next)
   } catch (error) {
-    if (signal.aborted) throw error
+    if (context.signal.aborted) throw error
     recorder.event(autoscaler, 'Warning', 'FailedRescale', `${size}; error: ${messageOf(error)}`)
     const message = `the HPA controller was unable to update the target scale: ${messageOf(error)}`
     const failed = { isTrue: false, reason: 'FailedUpdateScale', message }
@@ -248,13 +240,7 @@ async function rescale(
   }
   recorder.event(autoscaler, 'Normal', 'SuccessfulRescale', size)
   const { behavior } = autoscaler.spec ?? {}
-  const record = records.get(key)
-  if (record) {
-    records.set(key, {
-      ...record,
-      history: withChange(plan.history, { from, to: replicas, nowMs }, behavior),
-    })
-  }
+  context.memory(noHistory).history = withChange(plan.history, { from, to: replicas, nowMs }, behavior)
   const message = `the HPA controller was able to update the target scale to ${replicas}`
   const done = { isTrue: true, reason: 'SucceededRescale', message }
   const status = { ...plan.status, lastScaleTime: context.now() }

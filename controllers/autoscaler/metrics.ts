@@ -8,17 +8,16 @@ import { formatLabelSelector } from '../../lib/api/meta/selector.ts'
 import { isNotFound } from '../../lib/api/meta/status.ts'
 import { parseDuration, parseTime } from '../../lib/api/meta/time.ts'
 import type { CrossVersionObjectReference, MetricIdentifier } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ReadClient } from '../framework/clients.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { findResource } from '../framework/resource-lookup.ts'
 import { MetricError, type PodReading, type PodReadings } from './replicas.ts'
 
 export interface MetricsScope {
-  readonly client: ApiClient
+  readonly client: ReadClient
   readonly namespace: string
   /** The label selector of the target's pods. */
   readonly selector: string
-  readonly signal: AbortSignal
 }
 
 /** The window of a custom metric that does not specify one. */
@@ -47,13 +46,11 @@ function milliAt(value: unknown, ...path: readonly string[]): bigint | undefined
 
 /** Usage of a resource by pod: of all containers, or of one. @throws MetricError */
 export async function readResourceMetric(
-  { client, namespace, selector, signal }: MetricsScope,
+  { client, namespace, selector }: MetricsScope,
   { resource, container }: { readonly resource: string; readonly container?: string | undefined },
 ): Promise<PodReadings> {
   const path = `/apis/metrics.k8s.io/v1beta1/namespaces/${namespace}/pods${query({ labelSelector: selector })}`
-  const items = itemsOf(
-    await fetchMetrics(client, path, signal, 'unable to fetch metrics from resource metrics API'),
-  )
+  const items = itemsOf(await fetchMetrics(client, path, 'unable to fetch metrics from resource metrics API'))
   if (items.length === 0) throw new MetricError('no metrics returned from resource metrics API')
   const readings = new Map<string, PodReading>()
   for (const item of items) {
@@ -124,13 +121,11 @@ export async function readObjectMetric(
 
 /** The sum of an external metric. @throws MetricError */
 export async function readExternalMetric(scope: MetricsScope, metric: MetricIdentifier): Promise<bigint> {
-  const { client, namespace, signal } = scope
+  const { client, namespace } = scope
   const name = encodeURIComponent(metric.name)
   const parameters = query({ labelSelector: selectorText(metric) })
   const path = `/apis/external.metrics.k8s.io/v1beta1/namespaces/${namespace}/${name}${parameters}`
-  const items = itemsOf(
-    await fetchMetrics(client, path, signal, 'unable to fetch metrics from external metrics API'),
-  )
+  const items = itemsOf(await fetchMetrics(client, path, 'unable to fetch metrics from external metrics API'))
   if (items.length === 0) throw new MetricError('no metrics returned from external metrics API')
   return items.reduce<bigint>((sum, item) => sum + (milliAt(item, 'value') ?? 0n), 0n)
 }
@@ -141,34 +136,29 @@ function selectorText({ selector }: MetricIdentifier): string {
 
 /** `services`, `ingresses.networking.k8s.io`: how the custom metrics API names a kind of object. */
 async function resourceNameOf(
-  { client, signal }: MetricsScope,
+  { client }: MetricsScope,
   reference: CrossVersionObjectReference,
 ): Promise<string> {
-  const found = await findResource(client, reference, signal)
+  const found = await findResource(client, reference)
   if (!found)
     throw new MetricError(`no matches for kind "${reference.kind}" in "${reference.apiVersion ?? 'v1'}"`)
   return found.group === '' ? found.resource : `${found.resource}.${found.group}`
 }
 
 /** Queries the newer API version, and falls back to the older one if it is not served. */
-async function queryCustomMetric({ client, signal }: MetricsScope, path: string): Promise<unknown> {
+async function queryCustomMetric({ client }: MetricsScope, path: string): Promise<unknown> {
   const failed = 'unable to fetch metrics from custom metrics API'
   try {
-    return await client.read(`/apis/custom.metrics.k8s.io/v1beta2/${path}`, { signal })
+    return await client.read(`/apis/custom.metrics.k8s.io/v1beta2/${path}`)
   } catch (error) {
     if (!isNotFound(error)) throw new MetricError(`${failed}: ${messageOf(error)}`)
-    return await fetchMetrics(client, `/apis/custom.metrics.k8s.io/v1beta1/${path}`, signal, failed)
+    return await fetchMetrics(client, `/apis/custom.metrics.k8s.io/v1beta1/${path}`, failed)
   }
 }
 
-async function fetchMetrics(
-  client: ApiClient,
-  path: string,
-  signal: AbortSignal,
-  failed: string,
-): Promise<unknown> {
+async function fetchMetrics(client: ReadClient, path: string, failed: string): Promise<unknown> {
   try {
-    return await client.read(path, { signal })
+    return await client.read(path)
   } catch (error) {
     throw new MetricError(`${failed}: ${messageOf(error)}`)
   }

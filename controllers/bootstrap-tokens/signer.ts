@@ -4,13 +4,14 @@
  * Kubernetes pkg/controller/bootstrap/bootstrapsigner.go; RFC 7515 appendix F (detached content).
  */
 import { configMaps } from '../../lib/api/core/config-map.ts'
+import { secrets } from '../../lib/api/core/secret.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { ConfigMap } from '../../lib/api/persisted.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { type SigningToken, signingToken, tokenInformer } from './token.ts'
+import { type SigningToken, signingToken, tokenScope } from './token.ts'
 
-const clusterInfoKey = { namespace: 'kube-public', name: 'cluster-info' }
+const clusterInfoScope = { namespace: 'kube-public', fieldSelector: 'metadata.name=cluster-info' }
 const signaturePrefix = 'jws-kubeconfig-'
 
 /** Returns the data with exactly one signature per token, or the same object if nothing changes. */
@@ -41,29 +42,17 @@ function detachedJws(content: string, { id, secret }: SigningToken, crypto: Pick
 
 export const bootstrapSignerController: Controller = {
   name: 'bootstrap-signer-controller',
-  start: (context) => {
-    const queue = context.reconciler('bootstrap-signer', {
-      reconcile: (_, signal) => reconcile(context, signal),
-    })
-    const enqueue = () => queue.add(clusterInfoKey.name)
-    tokenInformer(context).onChange({ add: enqueue, update: enqueue, delete: enqueue })
-    clusterInfo(context).onChange({ add: enqueue, update: enqueue })
+  start: (setup) => {
+    setup.watch(secrets, tokenScope)
+    setup.reconcileEach(configMaps, { name: 'bootstrap-signer', scope: clusterInfoScope, reconcile })
   },
 }
 
-function clusterInfo(context: ControllerContext) {
-  const { namespace, name } = clusterInfoKey
-  return context.informer(configMaps, { namespace, fieldSelector: `metadata.name=${name}` })
-}
-
-async function reconcile(context: ControllerContext, signal: AbortSignal): Promise<void> {
-  const { namespace, name } = clusterInfoKey
-  const map = clusterInfo(context).get(namespace, name)
-  if (!map) return
-  const tokens = tokenInformer(context)
+async function reconcile(context: ControllerContext, map: ConfigMap): Promise<void> {
+  const tokens = context
+    .read(secrets, tokenScope)
     .list()
     .flatMap((secret) => signingToken(secret, context.nowMs()) ?? [])
   const data = signedData(map.data, tokens, context.platform.crypto)
-  if (data === map.data) return
-  await context.client.resource(configMaps, namespace).update({ ...map, data }, { signal })
+  if (data !== map.data) await context.publish(configMaps, { ...map, data })
 }

@@ -2,20 +2,15 @@
  * Parses bootstrap tokens (`abcdef.0123456789abcdef`): Secrets in kube-system that let a node join. Pure.
  * Source: Kubernetes staging/src/k8s.io/cluster-bootstrap.
  */
-import { secrets } from '../../lib/api/core/secret.ts'
 import { parseTime } from '../../lib/api/meta/time.ts'
 import type { Secret } from '../../lib/api/persisted.ts'
-import type { Informer } from '../../lib/client/index.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { InformerScope } from '../../lib/client/index.ts'
 
 const tokenType = 'bootstrap.kubernetes.io/token'
 const namePrefix = 'bootstrap-token-'
 export const tokenNamespace = 'kube-system'
 
-/** The cached tokens. */
-export function tokenInformer(context: ControllerContext): Informer<Secret> {
-  return context.informer(secrets, { namespace: tokenNamespace, fieldSelector: `type=${tokenType}` })
-}
+export const tokenScope: InformerScope = { namespace: tokenNamespace, fieldSelector: `type=${tokenType}` }
 
 /** Decodes a value of the Secret. Returns '' if it is missing. */
 function textAt({ data }: Secret, key: string): string {

@@ -8,8 +8,7 @@ import { parseCertificateRequest } from '../../lib/api/certificates/certificate-
 import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
 import { DerError } from '../../lib/platform/encoding/der.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
-import { keyOf } from '../../lib/client/index.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ConfirmedContext, Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { kubeletClientProblem, kubeletClientSigner } from './signers.ts'
 
@@ -44,21 +43,14 @@ export function approvalRules({ spec, status }: CertificateSigningRequest): read
 
 export const certificateApprovingController: Controller = {
   name: 'certificatesigningrequest-approving-controller',
-  start: (context) => {
-    const queue = context.reconciler('certificate-approving', {
-      reconcile: (name, signal) => reconcile(context, name, signal),
-    })
-    context.informer(certificateSigningRequests).onChange({
-      add: (request) => queue.add(keyOf(request)),
-      update: (_, request) => queue.add(keyOf(request)),
-    })
-  },
+  start: (setup) =>
+    void setup.reconcileEach(certificateSigningRequests, { name: 'certificate-approving', reconcile }),
 }
 
-async function reconcile(context: ControllerContext, name: string, signal: AbortSignal): Promise<void> {
-  const request = context.informer(certificateSigningRequests).get(undefined, name)
-  for (const rule of request ? approvalRules(request) : []) {
-    if (!request || !(await isAllowed(context, request, rule, signal))) continue
+async function reconcile(context: ControllerContext, request: CertificateSigningRequest): Promise<void> {
+  for (const rule of approvalRules(request)) {
+    const confirmed = context.confirm()
+    if (!confirmed || !(await isAllowed(confirmed, request, rule))) continue
     const approved = {
       type: 'Approved',
       status: 'True',
@@ -67,38 +59,34 @@ async function reconcile(context: ControllerContext, name: string, signal: Abort
     }
     const conditions = [...(request.status?.conditions ?? []), approved]
     const next = { ...request, status: { ...request.status, conditions } }
-    const resource = context.client.resource(certificateSigningRequests)
-    await ignoreNotFound(resource.updateSubresource(name, 'approval', next, { signal }))
+    const resource = confirmed.client.resource(certificateSigningRequests)
+    await ignoreNotFound(resource.updateSubresource(request.metadata.name, 'approval', next))
     return
   }
 }
 
 async function isAllowed(
-  { client }: ControllerContext,
+  { client }: ConfirmedContext,
   { spec }: CertificateSigningRequest,
   { subresource }: ApprovalRule,
-  signal: AbortSignal,
 ): Promise<boolean> {
-  const review = await client.resource(subjectAccessReviews).create(
-    {
-      apiVersion: 'authorization.k8s.io/v1',
-      kind: 'SubjectAccessReview',
-      metadata: {},
-      spec: {
-        user: spec.username,
-        uid: spec.uid,
-        groups: spec.groups,
-        extra: spec.extra,
-        resourceAttributes: {
-          group: certificateSigningRequests.group,
-          resource: certificateSigningRequests.resource,
-          verb: 'create',
-          subresource,
-          version: '*',
-        },
+  const review = await client.resource(subjectAccessReviews).create({
+    apiVersion: 'authorization.k8s.io/v1',
+    kind: 'SubjectAccessReview',
+    metadata: {},
+    spec: {
+      user: spec.username,
+      uid: spec.uid,
+      groups: spec.groups,
+      extra: spec.extra,
+      resourceAttributes: {
+        group: certificateSigningRequests.group,
+        resource: certificateSigningRequests.resource,
+        verb: 'create',
+        subresource,
+        version: '*',
       },
     },
-    { signal },
-  )
+  })
   return review.status?.allowed === true
 }

@@ -7,7 +7,7 @@ import { certificateExpiryMs } from '../../lib/api/certificates/certificate.ts'
 import { parseTime } from '../../lib/api/meta/time.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
+import { unlessChanged } from '../framework/errors.ts'
 
 const hourMs = 3_600_000
 const pendingMsMax = 24 * hourMs
@@ -28,17 +28,15 @@ export function isOver({ metadata, status }: CertificateSigningRequest, nowMs: n
 
 export const certificateCleanerController: Controller = {
   name: 'certificatesigningrequest-cleaner-controller',
-  start: (context) => {
-    context.informer(certificateSigningRequests)
-    context.every('certificate-cleaner', hourMs, (signal) => clean(context, signal))
+  start: (setup) => {
+    setup.watch(certificateSigningRequests)
+    setup.every('certificate-cleaner', hourMs, clean)
   },
 }
 
-async function clean(context: ControllerContext, signal: AbortSignal): Promise<void> {
-  const resource = context.client.resource(certificateSigningRequests)
-  for (const request of context.informer(certificateSigningRequests).list()) {
-    const { name, uid } = request.metadata
-    if (!isOver(request, context.nowMs())) continue
-    await ignoreNotFound(resource.delete(name, { preconditions: { uid }, signal }))
+async function clean(context: ControllerContext): Promise<void> {
+  for (const request of context.read(certificateSigningRequests).list()) {
+    const confirmed = isOver(request, context.nowMs()) ? context.confirm() : undefined
+    if (confirmed) await unlessChanged(confirmed.delete(certificateSigningRequests, request))
   }
 }

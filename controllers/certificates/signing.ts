@@ -8,7 +8,6 @@ import { certificateSigningRequests } from '../../lib/api/certificates/certifica
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { DerError } from '../../lib/platform/encoding/der.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
-import { keyOf } from '../../lib/client/index.ts'
 import type { CertificateSigner, CertificateOptions } from '../../lib/platform/crypto.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
@@ -67,15 +66,12 @@ function validity(
 
 export const certificateSigningController: Controller = {
   name: 'certificatesigningrequest-signing-controller',
-  start: (context) => {
-    const { certificateSigner: signer } = context.config
+  start: (setup) => {
+    const { certificateSigner: signer } = setup.config
     if (!signer) return
-    const queue = context.reconciler('certificate-signing', {
-      reconcile: (name, signal) => reconcile(context, signer, name, signal),
-    })
-    context.informer(certificateSigningRequests).onChange({
-      add: (request) => queue.add(keyOf(request)),
-      update: (_, request) => queue.add(keyOf(request)),
+    setup.reconcileEach(certificateSigningRequests, {
+      name: 'certificate-signing',
+      reconcile: (context, request) => reconcile(context, signer, request),
     })
   },
 }
@@ -83,20 +79,18 @@ export const certificateSigningController: Controller = {
 async function reconcile(
   context: ControllerContext,
   signer: CertificateSigner,
-  name: string,
-  signal: AbortSignal,
+  request: CertificateSigningRequest,
 ): Promise<void> {
-  const request = context.informer(certificateSigningRequests).get(undefined, name)
-  if (!request) return
   const durationMs = context.config.certificateDurationMs ?? signingDurationMsDefault
   const plan = planSigning(request, { nowMs: context.nowMs(), durationMs })
   if (plan.type === 'none') return
+  const resource = context.confirm()?.client.resource(certificateSigningRequests)
+  if (!resource) return
   const status =
     plan.type === 'refuse'
       ? withFailure(request, plan.message, context.now())
       : { ...request.status, certificate: btoa(await signer.sign(plan.requested)) }
-  const resource = context.client.resource(certificateSigningRequests)
-  await ignoreNotFound(resource.updateStatus({ ...request, status }, { signal }))
+  await ignoreNotFound(resource.updateStatus({ ...request, status }))
 }
 
 function withFailure({ status }: CertificateSigningRequest, message: string, now: string) {

@@ -20,14 +20,13 @@ import {
   parseIpBlock,
   sizeOfBlock,
 } from '../../lib/api/meta/ip-address.ts'
-import { services } from '../../lib/api/core/service.ts'
 import type { Node, Service, Unsaved } from '../../lib/api/persisted.ts'
 import type { LoadBalancerStatus } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { CloudContext } from './context.ts'
+import type { ControllerSetup } from '../framework/controller.ts'
 import type { CloudProvider, Instances, LoadBalancers, Route, Routes } from './provider.ts'
 
 export interface LocalCloudConfig {
@@ -108,7 +107,6 @@ class LocalBalancers implements LoadBalancers {
   /** Addresses that were allocated but may not be in a Service's status yet. */
   readonly #pending = new Map<string, string>()
   #silentNodes: readonly string[] = []
-  #allServices: () => readonly Unsaved<Service>[] = () => []
 
   constructor(platform: LocalPlatform, range: IpBlock, bridge: string | undefined) {
     this.#platform = platform
@@ -116,12 +114,10 @@ class LocalBalancers implements LoadBalancers {
     this.#bridge = bridge
   }
 
-  initialize(context: CloudContext): void {
+  initialize(setup: ControllerSetup): void {
     for (const known of [this.#balancers, this.#routed, this.#pending]) known.clear()
-    const informer = context.informer(services)
-    this.#allServices = () => informer.list()
     if (this.#bridge === undefined) return
-    context.every('load-balancer-health', healthPeriodMs, async () => {
+    setup.every('load-balancer-health', healthPeriodMs, async () => {
       const nodes = [...new Set([...this.#balancers.values()].flatMap((balancer) => balancer.nodes))]
       const silences = await Promise.all(nodes.map(async (node) => nodes.length > 1 && this.#isSilent(node)))
       // If none responds, the fault is more likely here.
@@ -130,9 +126,13 @@ class LocalBalancers implements LoadBalancers {
     })
   }
 
-  async ensure(service: Service, nodes: readonly Node[]): Promise<LoadBalancerStatus> {
+  async ensure(
+    service: Service,
+    nodes: readonly Node[],
+    all: readonly Service[],
+  ): Promise<LoadBalancerStatus> {
     const uid = service.metadata.uid
-    const address = this.#addressFor(service, uid)
+    const address = this.#addressFor(service, uid, all)
     const balancer = {
       address,
       nodes: nodes.flatMap(internalAddress),
@@ -153,13 +153,13 @@ class LocalBalancers implements LoadBalancers {
     await this.#ip(['route', 'del', `${address}/32`], true)
   }
 
-  #addressFor(service: Service, uid: string): string {
+  #addressFor(service: Service, uid: string, all: readonly Service[]): string {
     const others = [...this.#pending].filter(([owner]) => owner !== uid)
     const given = others.map(([owner, ip]): Unsaved<Service> => {
       const status = { loadBalancer: { ingress: [{ ip }] } }
       return { apiVersion: 'v1', kind: 'Service', metadata: { uid: owner }, status }
     })
-    const address = chooseAddress(this.#range, service, [...this.#allServices(), ...given])
+    const address = chooseAddress(this.#range, service, [...all, ...given])
     this.#pending.set(uid, address)
     return address
   }

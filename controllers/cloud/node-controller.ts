@@ -5,55 +5,44 @@
  * initialized. Source: k8s.io/cloud-provider controllers/node and controllers/nodelifecycle.
  */
 import { nodes } from '../../lib/api/core/node.ts'
-import { isNotFound } from '../../lib/api/meta/status.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import type { NodeAddress } from '../../lib/api/types.ts'
-import { keyOf } from '../../lib/client/index.ts'
-import type { CloudContext, CloudController } from './context.ts'
+import type { Controller, ControllerContext } from '../framework/controller.ts'
+import { unlessChanged } from '../framework/errors.ts'
+import { isNodeReady } from '../framework/node-state.ts'
 import type { InstanceMetadata, Instances } from './provider.ts'
 
 const uninitializedTaint = 'node.cloudprovider.kubernetes.io/uninitialized'
 const checkMs = 5_000
 
-export function cloudNodeController(instances: Instances): CloudController {
+export function cloudNodeController(instances: Instances): Controller {
   return {
     name: 'cloud-node-controller',
-    start: (context) => {
-      const queue = context.reconciler('cloud-node', {
-        reconcile: (key, signal) => initialise(context, instances, key, signal),
-      })
-      const enqueue = (node: Node) => {
-        if (isNew(node)) queue.add(keyOf(node))
-      }
-      context.informer(nodes).onChange({ add: enqueue, update: (_previous, next) => enqueue(next) })
-    },
+    start: (setup) =>
+      void setup.reconcileEach(nodes, {
+        name: 'cloud-node',
+        when: isNew,
+        reconcile: (context, node) => initialize(context, instances, node),
+      }),
   }
 }
 
-export function cloudNodeLifecycleController(instances: Instances): CloudController {
+export function cloudNodeLifecycleController(instances: Instances): Controller {
+  const name = 'cloud-node-lifecycle-controller'
+  const deleteMissing = async (context: ControllerContext): Promise<void> => {
+    for (const node of context.read(nodes).list()) {
+      const confirmed = isNodeReady(node) || (await instances.exists(node)) ? undefined : context.confirm()
+      if (!confirmed) continue
+      const message = `Deleting node ${node.metadata.name} because it does not exist in the cloud provider`
+      context.recorder(name).event(node, 'Normal', 'DeletingNode', message)
+      await unlessChanged(confirmed.delete(nodes, node))
+    }
+  }
   return {
-    name: 'cloud-node-lifecycle-controller',
-    start: (context) => {
-      const events = context.recorder('cloud-node-lifecycle-controller')
-      const known = context.informer(nodes)
-      context.every('cloud-node-lifecycle', checkMs, async (signal) => {
-        for (const node of known.list()) {
-          if (isReady(node) || (await instances.exists(node))) continue
-          const { name, uid } = node.metadata
-          events.event(
-            node,
-            'Normal',
-            'DeletingNode',
-            `Deleting node ${name} because it does not exist in the cloud provider`,
-          )
-          await context.client
-            .resource(nodes)
-            .delete(name, { preconditions: { uid }, signal })
-            .catch((error: unknown) => {
-              if (!isNotFound(error)) throw error
-            })
-        }
-      })
+    name,
+    start: (setup) => {
+      setup.watch(nodes)
+      setup.every('cloud-node-lifecycle', checkMs, deleteMissing)
     },
   }
 }
@@ -74,33 +63,18 @@ function isNew({ spec }: Node): boolean {
   return (spec?.providerID ?? '') === '' || (spec?.taints ?? []).some(({ key }) => key === uninitializedTaint)
 }
 
-function isReady({ status }: Node): boolean {
-  return status?.conditions?.some(({ type, status: value }) => type === 'Ready' && value === 'True') ?? false
-}
-
-async function initialise(
-  context: CloudContext,
-  instances: Instances,
-  name: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const node = context.informer(nodes).get(undefined, name)
-  if (node === undefined || !isNew(node)) return
+async function initialize(context: ControllerContext, instances: Instances, node: Node): Promise<void> {
   const metadata = await instances.metadata(node)
-  if (metadata === undefined) return
-  const client = context.client.resource(nodes)
-  const { resourceVersion } = node.metadata
+  const client = metadata && context.confirm()?.client.resource(nodes)
+  if (!client) return
+  const { name, resourceVersion } = node.metadata
   const patch = initializationPatch(node, metadata)
-  await client.patch(
-    name,
-    { ...patch, ...withResourceVersion(patch, resourceVersion) },
-    { type: 'merge', signal },
-  )
+  await client.patch(name, { ...patch, ...withResourceVersion(patch, resourceVersion) }, { type: 'merge' })
   if (!hasAddresses(node, metadata.addresses))
     await client.patch(
       name,
       { status: { addresses: metadata.addresses } },
-      { type: 'merge', subresource: 'status', signal },
+      { type: 'merge', subresource: 'status' },
     )
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Node, Service } from '../../lib/api/persisted.ts'
 import type { LoadBalancerStatus, NodeAddress } from '../../lib/api/types.ts'
-import type { CloudContext } from './context.ts'
+import type { ControllerSetup } from '../framework/controller.ts'
 
 export interface CloudProvider {
   /** The value of `--cloud-provider`. */
@@ -45,12 +45,13 @@ export interface Routes {
 }
 
 export interface LoadBalancers {
+  /** Called when a manager prepares a term. Cached state from before is stale. Tasks end with the term. */
+  initialize?(setup: ControllerSetup): void
   /**
-   * Called when a manager becomes the leader. Cached state from before is stale. Tasks end with the context.
+   * Creates or updates the load balancer. `services` has all Services, for a provider that allocates addresses.
+   * @throws Error, whose message becomes an Event
    */
-  initialize?(context: CloudContext): void
-  /** Creates or updates the load balancer. @throws Error, whose message becomes an Event */
-  ensure(service: Service, nodes: readonly Node[]): Promise<LoadBalancerStatus>
+  ensure(service: Service, nodes: readonly Node[], services: readonly Service[]): Promise<LoadBalancerStatus>
   /** Idempotent. */
   ensureDeleted(service: Service): Promise<void>
 }

@@ -4,42 +4,44 @@
  */
 import { nodes } from '../../lib/api/core/node.ts'
 import type { Node } from '../../lib/api/persisted.ts'
-import type { CloudController } from './context.ts'
+import type { Controller, ControllerContext } from '../framework/controller.ts'
 import type { Route, Routes } from './provider.ts'
 
 const checkMs = 10_000
 
-export function routeController(routes: Routes): CloudController {
+export function routeController(routes: Routes): Controller {
   return {
     name: 'node-route-controller',
-    start: (context) => {
-      const ofNodes = context.informer(nodes)
+    start: (setup) => {
+      // The provider's list does not say whose a route is, so those of deleted nodes must be remembered.
       const gone = new Map<string, Route>()
-      const queue = context.reconciler('node-route', {
-        reconcile: async () => {
-          const wanted = ofNodes.list().flatMap(routesOf)
-          for (const [key, route] of gone) {
-            if (!wanted.some((other) => keyOf(other) === key)) await routes.delete(route)
-            gone.delete(key)
-          }
-          const present = new Set((await routes.list()).map(keyOf))
-          for (const route of wanted) if (!present.has(keyOf(route))) await routes.create(route)
-        },
+      setup
+        .watch(nodes)
+        .onChange({ delete: (node) => routesOf(node).forEach((route) => gone.set(keyOf(route), route)) })
+      const queue = setup.reconcileKeys({
+        name: 'node-route',
+        sources: [setup.keysOf(nodes, { keys: () => ['all'], only: routesOf })],
+        reconcile: (context) => reconcile(context, routes, gone),
       })
-      const enqueue = () => queue.add('all')
-      ofNodes.onChange({
-        add: enqueue,
-        update: (previous, next) => {
-          if (routesOf(previous).map(keyOf).join() !== routesOf(next).map(keyOf).join()) enqueue()
-        },
-        delete: (node) => {
-          for (const route of routesOf(node)) gone.set(keyOf(route), route)
-          enqueue()
-        },
-      })
-      context.every('node-route', checkMs, async () => enqueue())
+      setup.every('node-route', checkMs, async () => queue.add('all'))
     },
   }
+}
+
+async function reconcile(
+  context: ControllerContext,
+  routes: Routes,
+  gone: Map<string, Route>,
+): Promise<void> {
+  const present = new Set((await routes.list()).map(keyOf))
+  const wanted = context.read(nodes).only(routesOf).list().flatMap(routesOf)
+  const missing = wanted.filter((route) => !present.has(keyOf(route)))
+  if (gone.size + missing.length === 0 || !context.confirm()) return
+  for (const [key, route] of [...gone]) {
+    if (!wanted.some((other) => keyOf(other) === key)) await routes.delete(route)
+    gone.delete(key)
+  }
+  for (const route of missing) await routes.create(route)
 }
 
 /** One route per IP family that both the node and its pods have. Pure. */

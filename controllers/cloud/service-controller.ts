@@ -9,39 +9,29 @@
 import { nodes } from '../../lib/api/core/node.ts'
 import { services } from '../../lib/api/core/service.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
-import { isNotFound } from '../../lib/api/meta/status.ts'
+import { isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import type { Node, Service } from '../../lib/api/persisted.ts'
 import type { LoadBalancerStatus } from '../../lib/api/types.ts'
-import { keyOf, splitKey } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { CloudContext, CloudController } from './context.ts'
+import type { ConfirmedContext, Controller, ControllerContext } from '../framework/controller.ts'
+import { isNodeReady } from '../framework/node-state.ts'
+import { nothing } from '../framework/reads.ts'
 import type { LoadBalancers } from './provider.ts'
 
 export const cleanupFinalizer = 'service.kubernetes.io/load-balancer-cleanup'
 const excludedLabel = 'node.kubernetes.io/exclude-from-external-load-balancers'
 const deletionTaint = 'ToBeDeletedByClusterAutoscaler'
 
-export function serviceController(loadBalancers: LoadBalancers): CloudController {
+export function serviceController(loadBalancers: LoadBalancers): Controller {
   return {
     name: 'service-lb-controller',
-    start: (context) => {
-      loadBalancers.initialize?.(context)
-      const ofServices = context.informer(services)
-      const ofNodes = context.informer(nodes)
-      const queue = context.reconciler('service-lb', {
-        reconcile: (key, signal) => reconcile(context, loadBalancers, key, signal),
-      })
-      const enqueue = (service: Service) => {
-        if (wantsLoadBalancer(service) || isOurs(service)) queue.add(keyOf(service))
-      }
-      ofServices.onChange({ add: enqueue, update: (_previous, next) => enqueue(next) })
-      const enqueueAll = () => ofServices.list().forEach(enqueue)
-      ofNodes.onChange({
-        add: enqueueAll,
-        update: (previous, next) => {
-          if (balancingKey(previous) !== balancingKey(next)) enqueueAll()
-        },
-        delete: enqueueAll,
+    start: (setup) => {
+      loadBalancers.initialize?.(setup)
+      setup.watch(nodes)
+      setup.reconcileEach(services, {
+        name: 'service-lb',
+        when: (service) => wantsLoadBalancer(service) || isOurs(service),
+        reconcile: (context, service) => reconcile(context, loadBalancers, service),
       })
     },
   }
@@ -62,7 +52,7 @@ export function wantsLoadBalancer({ metadata, spec }: Service): boolean {
 export function balancedNodes(all: readonly Node[], service: Service): readonly Node[] {
   const usable = all.filter(isBalancerNode)
   if (service.spec?.externalTrafficPolicy === 'Local') return usable
-  const ready = usable.filter(isReady)
+  const ready = usable.filter(isNodeReady)
   return ready.length > 0 ? ready : usable
 }
 
@@ -77,92 +67,66 @@ function isOurs({ metadata }: Service): boolean {
   return (metadata.finalizers ?? []).includes(cleanupFinalizer)
 }
 
-function isReady({ status }: Node): boolean {
-  return status?.conditions?.some(({ type, status: value }) => type === 'Ready' && value === 'True') ?? false
-}
-
-function balancingKey(node: Node): string {
-  const { metadata, spec, status } = node
-  return JSON.stringify([isReady(node), metadata.labels?.[excludedLabel], spec?.taints, status?.addresses])
+/** Every node reports its status regularly, which must not cause a call to the cloud. */
+function balancingFacts(node: Node): unknown {
+  return [isNodeReady(node), isBalancerNode(node), node.status?.addresses]
 }
 
 async function reconcile(
-  context: CloudContext,
+  context: ControllerContext,
   loadBalancers: LoadBalancers,
-  key: string,
-  signal: AbortSignal,
+  service: Service,
 ): Promise<void> {
-  const { namespace, name } = splitKey(key)
-  const service = context.informer(services).get(namespace, name)
-  if (service === undefined) return
-  const events = context.recorder('service-controller')
+  const isWanted = wantsLoadBalancer(service)
+  const chosen = isWanted ? balancedNodes(context.read(nodes).only(balancingFacts).list(), service) : []
+  const confirmed = context.confirm()
+  if (!confirmed) return
+  const report = (type: 'Normal' | 'Warning', reason: string, message: string): void =>
+    context.recorder('service-controller').event(service, type, reason, message)
   try {
-    if (wantsLoadBalancer(service)) await ensure(context, loadBalancers, service, signal)
-    else if (isOurs(service)) {
-      events.event(service, 'Normal', 'DeletingLoadBalancer', 'Deleting load balancer')
+    if (isWanted) {
+      const isNew = !isOurs(service)
+      if (isNew) report('Normal', 'EnsuringLoadBalancer', 'Ensuring load balancer')
+      const held = isNew ? await writeFinalizers(confirmed, service, [cleanupFinalizer]) : service
+      const all = context.read(services).only(nothing).list()
+      await writeStatus(confirmed, held, await loadBalancers.ensure(service, chosen, all))
+      if (isNew) report('Normal', 'EnsuredLoadBalancer', 'Ensured load balancer')
+    } else {
+      report('Normal', 'DeletingLoadBalancer', 'Deleting load balancer')
       await loadBalancers.ensureDeleted(service)
-      await writeStatus(context, service, {}, signal)
-      await writeFinalizers(context, service, false, signal)
-      events.event(service, 'Normal', 'DeletedLoadBalancer', 'Deleted load balancer')
+      await writeFinalizers(confirmed, await writeStatus(confirmed, service, {}), [])
+      report('Normal', 'DeletedLoadBalancer', 'Deleted load balancer')
     }
   } catch (error) {
-    if (isNotFound(error) || signal.aborted) return
-    events.event(
-      service,
-      'Warning',
-      'SyncLoadBalancerFailed',
-      `Error syncing load balancer: ${messageOf(error)}`,
-    )
+    if (isNotFound(error) || isConflict(error) || context.signal.aborted) return
+    report('Warning', 'SyncLoadBalancerFailed', `Error syncing load balancer: ${messageOf(error)}`)
     throw error
   }
 }
 
-async function ensure(
-  context: CloudContext,
-  loadBalancers: LoadBalancers,
-  service: Service,
-  signal: AbortSignal,
-): Promise<void> {
-  const isNew = !isOurs(service)
-  const events = context.recorder('service-controller')
-  if (isNew) {
-    events.event(service, 'Normal', 'EnsuringLoadBalancer', 'Ensuring load balancer')
-    await writeFinalizers(context, service, true, signal)
-  }
-  const chosen = balancedNodes(context.informer(nodes).list(), service)
-  const status = await loadBalancers.ensure(service, chosen)
-  await writeStatus(context, service, status, signal)
-  if (isNew) events.event(service, 'Normal', 'EnsuredLoadBalancer', 'Ensured load balancer')
-}
-
 async function writeStatus(
-  context: CloudContext,
+  { client }: ConfirmedContext,
   service: Service,
-  loadBalancer: LoadBalancerStatus,
-  signal: AbortSignal,
-): Promise<void> {
-  const { namespace, name } = service.metadata
-  const before = service.status?.loadBalancer?.ingress ?? []
-  if (deepEqual(before, loadBalancer.ingress ?? [])) return
-  const patch = { status: { loadBalancer: { ingress: loadBalancer.ingress ?? null } } }
-  await context.client
-    .resource(services, namespace)
-    .patch(name, patch, { type: 'merge', subresource: 'status', signal })
+  { ingress }: LoadBalancerStatus,
+): Promise<Service> {
+  const { namespace, name, uid } = service.metadata
+  if (deepEqual(service.status?.loadBalancer?.ingress ?? [], ingress ?? [])) return service
+  const patch = { metadata: { uid }, status: { loadBalancer: { ingress: ingress ?? null } } }
+  return client.resource(services, namespace).patch(name, patch, { type: 'merge', subresource: 'status' })
 }
 
 /** Conditional on the resourceVersion, because other controllers also edit the list. */
-async function writeFinalizers(
-  context: CloudContext,
-  service: Service,
-  isWanted: boolean,
-  signal: AbortSignal,
-): Promise<void> {
-  const { namespace, name } = service.metadata
-  const client = context.client.resource(services, namespace)
-  const { metadata } = await client.get(name, { signal })
-  const others = (metadata.finalizers ?? []).filter((finalizer) => finalizer !== cleanupFinalizer)
-  const finalizers = isWanted ? [...others, cleanupFinalizer] : others
-  if (finalizers.length === (metadata.finalizers ?? []).length) return
-  const { resourceVersion } = metadata
-  await client.patch(name, { metadata: { resourceVersion, finalizers } }, { type: 'merge', signal })
+function writeFinalizers(
+  { client }: ConfirmedContext,
+  { metadata }: Service,
+  own: readonly string[],
+): Promise<Service> {
+  const { namespace, name, resourceVersion } = metadata
+  const finalizers = [
+    ...(metadata.finalizers ?? []).filter((finalizer) => finalizer !== cleanupFinalizer),
+    ...own,
+  ]
+  return client
+    .resource(services, namespace)
+    .patch(name, { metadata: { resourceVersion, finalizers } }, { type: 'merge' })
 }

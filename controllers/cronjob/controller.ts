@@ -1,27 +1,25 @@
 /**
- * The CronJob controller. Before creating a Job, it checks the live CronJob: the cache may predate the last
- * run, whose Job may already have been deleted.
+ * The CronJob controller; `plan.ts` has the logic.
  * Source: Kubernetes pkg/controller/cronjob/cronjob_controllerv2.go.
  */
 import { cronJobs } from '../../lib/api/batch/cron-job.ts'
 import { jobs as jobResource } from '../../lib/api/batch/job.ts'
 import { isControlledBy } from '../../lib/api/meta/owner.ts'
-import { isAlreadyExists, isNamespaceTerminating } from '../../lib/api/meta/status.ts'
+import { isAlreadyExists, isConflict, isNamespaceTerminating } from '../../lib/api/meta/status.ts'
 import { formatTime } from '../../lib/api/meta/time.ts'
 import type { CronJob, Job, Named, Unsaved } from '../../lib/api/persisted.ts'
 import type { CronJobStatus } from '../../lib/api/types.ts'
-import { keyOf, referenceTo, splitKey } from '../../lib/client/index.ts'
+import { referenceTo } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { addOwnerIndexes, controllerIndex } from '../framework/adoption.ts'
-import {
-  afterCreate,
-  type Controller,
-  type ControllerContext,
-  type ReconcileResult,
+import type {
+  ConfirmedContext,
+  Controller,
+  ControllerContext,
+  ReconcileResult,
 } from '../framework/controller.ts'
 import { ignoreNotFound, refusalOf, throwIfFailed } from '../framework/errors.ts'
-import { ownerKeyIn } from '../framework/owned.ts'
 import { isSameStatus } from '../framework/status.ts'
 import { completionEvent, type CronEvent, type CronJobPlan, isJobFinished, planCronJob } from './plan.ts'
 
@@ -29,122 +27,87 @@ const component = 'cronjob-controller'
 
 export const cronJobController: Controller = {
   name: 'cronjob-controller',
-  start: (context) => {
-    const all = context.informer(cronJobs)
-    const jobs = context.informer(jobResource)
-    addOwnerIndexes(jobs)
-    const queue = context.reconciler('cronjob', {
-      reconcile: (key, signal) => reconcile(context, key, signal),
-    })
-    all.onChange({
-      add: (cronJob) => queue.add(keyOf(cronJob)),
-      update: ({ metadata, spec: old }, cronJob) => {
-        // A new schedule takes effect at its next time, instead of starting a run for its last one.
-        const isRescheduled =
-          old?.schedule !== cronJob.spec?.schedule || old?.timeZone !== cronJob.spec?.timeZone
-        const waitMs =
-          isRescheduled && metadata.uid === cronJob.metadata.uid
-            ? planCronJob({ cronJob, jobs: [], missing: new Set(), nowMs: context.nowMs() }).requeueAfterMs
-            : undefined
-        if (waitMs === undefined) queue.add(keyOf(cronJob))
-        else queue.addAfter(keyOf(cronJob), waitMs)
-      },
-      delete: (cronJob) => queue.cancelDelay(keyOf(cronJob)),
-    })
-    const ownerKey = ownerKeyIn(all, 'CronJob')
-    const enqueue = (job: Job) => {
-      const key = ownerKey(job)
-      if (key !== undefined) queue.add(key)
-    }
-    jobs.onChange({
-      add: enqueue,
-      update: (old, job) => [old, job].forEach(enqueue),
-      delete: enqueue,
-    })
+  start: (setup) => {
+    addOwnerIndexes(setup.watch(jobResource))
+    setup.reconcileEach(cronJobs, { name: 'cronjob', reconcile })
   },
 }
 
-async function reconcile(
-  context: ControllerContext,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const { namespace, name } = splitKey(key)
-  const cached = context.informer(cronJobs).get(namespace, name)
-  if (!cached) return undefined
-  const first = await plan(context, cached, signal)
-  if (isQuiet(first, cached)) return { requeueAfterMs: first.requeueAfterMs }
-  const live = await ignoreNotFound(context.client.resource(cronJobs, namespace).get(name, { signal }))
-  sometimes('cronjob: a live read finds the CronJob gone', live?.metadata.uid !== cached.metadata.uid)
-  if (!live || live.metadata.uid !== cached.metadata.uid) return undefined
-  const isSame = live.metadata.resourceVersion === cached.metadata.resourceVersion
-  sometimes('cronjob: the cached CronJob is out of date', !isSame)
-  const latest = isSame ? first : await plan(context, live, signal)
-  await execute({ context, cronJob: live, signal }, latest)
-  return { requeueAfterMs: latest.requeueAfterMs }
+const noSchedule = (): { schedule?: string } => ({})
+
+async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<ReconcileResult> {
+  const { uid, namespace } = cronJob.metadata
+  const jobs = context.read(jobResource)
+  // A Job that has lost its owner reference still counts as active until it finishes.
+  const missing = (cronJob.status?.active ?? []).flatMap(({ name = '', uid: active = '' }) => {
+    const job = jobs.get(namespace, name)
+    return job?.metadata.uid === active && (isControlledBy(job, cronJob) || !isJobFinished(job))
+      ? []
+      : [active]
+  })
+  const owned = jobs.byIndex(controllerIndex, uid)
+  const plan = planCronJob({ cronJob, jobs: owned, missing: new Set(missing), nowMs: context.nowMs() })
+  const { requeueAfterMs } = plan
+  // A new schedule takes effect at its next time, instead of starting a run for its last one.
+  if (noteSchedule(context, cronJob) && plan.run && requeueAfterMs !== undefined) return { requeueAfterMs }
+  const confirmed = isQuiet(plan, cronJob) ? undefined : context.confirm()
+  if (confirmed) await execute(confirmed, cronJob, plan)
+  return { requeueAfterMs }
+}
+
+/** Returns whether the schedule differs from that of the last reconcile. */
+function noteSchedule(context: ControllerContext, { spec }: CronJob): boolean {
+  const memory = context.memory(noSchedule)
+  const before = memory.schedule
+  memory.schedule = `${spec?.schedule} ${spec?.timeZone}`
+  return before !== undefined && before !== memory.schedule
 }
 
 function isQuiet({ status, events, run, forget }: CronJobPlan, { status: known }: CronJob): boolean {
   return events.length + forget.length === 0 && run === undefined && isSameStatus(status, known)
 }
 
-async function plan(context: ControllerContext, cronJob: CronJob, signal: AbortSignal): Promise<CronJobPlan> {
-  const { uid, namespace } = cronJob.metadata
-  const jobs = context.informer(jobResource).byIndex(controllerIndex, uid)
-  const missing = new Set<string>()
-  let hasUncached = false
-  // A Job that was just created may not be in the cache yet.
-  for (const { name = '', uid: active = '' } of cronJob.status?.active ?? []) {
-    if (jobs.some(({ metadata }) => metadata.uid === active)) continue
-    const live = await ignoreNotFound(context.client.resource(jobResource, namespace).get(name, { signal }))
-    // A Job that has lost its owner reference never reaches the index, and is followed until it finishes.
-    const isActive = live?.metadata.uid === active && (isControlledBy(live, cronJob) || !isJobFinished(live))
-    sometimes('cronjob: a live read finds a Job that the cache lacks', isActive)
-    if (isActive) hasUncached = true
-    else missing.add(active)
-  }
-  const planned = planCronJob({ cronJob, jobs, missing, nowMs: context.nowMs() })
-  const delaysMs = [planned, afterCreate].flatMap(({ requeueAfterMs }) => requeueAfterMs ?? [])
-  return hasUncached ? { ...planned, requeueAfterMs: Math.min(...delaysMs) } : planned
-}
-
-interface Performing {
-  readonly context: ControllerContext
-  readonly cronJob: CronJob
-  readonly signal: AbortSignal
-}
-
-async function execute(performing: Performing, { status, ...plan }: CronJobPlan): Promise<void> {
-  const { context, cronJob, signal } = performing
+async function execute(
+  context: ConfirmedContext,
+  cronJob: CronJob,
+  { status, ...plan }: CronJobPlan,
+): Promise<void> {
+  const { namespace } = cronJob.metadata
   const recorder = context.recorder(component)
   const record = ({ type, reason, message }: CronEvent) => recorder.event(cronJob, type, reason, message)
   plan.events.forEach(record)
   let next = plan.replace.length > 0 ? { ...status, active: plan.replace } : status
   const run = async () => {
-    for (const { name = '', uid } of plan.replace) await deleteJob(performing, name, uid)
+    for (const { name = '', uid } of plan.replace) {
+      const job = context.read(jobResource).get(namespace, name)
+      if (job && job.metadata.uid === uid && isControlledBy(job, cronJob))
+        await deleteJob(context, cronJob, job)
+    }
     next = status
-    if (plan.run) next = await start(performing, status, plan.run)
+    if (plan.run) next = await start(context, cronJob, status, plan.run)
   }
   let refusal = await refusalOf(run())
   for (const job of plan.forget) {
-    const { name, uid } = job.metadata
-    const failure = await refusalOf(deleteJob(performing, name, uid))
-    if (failure && cronJob.status?.active?.some((active) => active.uid === uid)) record(completionEvent(job))
+    const failure = await refusalOf(deleteJob(context, cronJob, job))
+    const wasActive = cronJob.status?.active?.some(({ uid }) => uid === job.metadata.uid)
+    if (failure && wasActive) record(completionEvent(job))
     refusal ??= failure
   }
-  const resource = context.client.resource(cronJobs, cronJob.metadata.namespace)
   if (!isSameStatus(next, cronJob.status))
-    await ignoreNotFound(resource.updateStatus({ ...cronJob, status: next }, { signal }))
+    await ignoreNotFound(
+      context.client.resource(cronJobs, namespace).updateStatus({ ...cronJob, status: next }),
+    )
   throwIfFailed(refusal)
 }
 
 /** Creates the Job for a run and returns the updated status. */
 async function start(
-  performing: Performing,
+  context: ConfirmedContext,
+  cronJob: CronJob,
   status: CronJobStatus,
   { job, scheduledMs }: NonNullable<CronJobPlan['run']>,
 ): Promise<CronJobStatus> {
-  const made = await createJob(performing, job)
+  const made = await createJob(context, cronJob, job)
   if (!made) return status
   return {
     ...status,
@@ -155,41 +118,38 @@ async function start(
 
 /** Creates the Job, or finds it if this CronJob already owns it. Undefined if neither is possible. */
 async function createJob(
-  { context, cronJob, signal }: Performing,
+  context: ConfirmedContext,
+  cronJob: CronJob,
   job: Named<Unsaved<Job>>,
 ): Promise<Job | undefined> {
-  const resource = context.client.resource(jobResource, cronJob.metadata.namespace)
+  const { namespace } = cronJob.metadata
   const recorder = context.recorder(component)
+  const found = context.read(jobResource).get(namespace, job.metadata.name)
+  sometimes('cronjob: a run already has its Job', found !== undefined)
+  // Either an earlier reconcile created it and failed to update the status, or it belongs to someone else.
+  if (found) return isControlledBy(found, cronJob) ? found : undefined
   try {
-    const made = await resource.create(job, { signal })
+    const made = await context.client.resource(jobResource, namespace).create(job)
     recorder.event(cronJob, 'Normal', 'SuccessfulCreate', `Created job ${made.metadata.name}`)
     return made
   } catch (error) {
     if (isNamespaceTerminating(error)) return undefined
-    if (isAlreadyExists(error)) {
-      sometimes('cronjob: a run already has its Job')
-      // Either a previous leader created it and failed to update the status, or it belongs to someone else.
-      const found = await resource.get(job.metadata.name, { signal })
-      return isControlledBy(found, cronJob) ? found : undefined
-    }
-    recorder.event(cronJob, 'Warning', 'FailedCreate', `Error creating job: ${messageOf(error)}`)
+    if (!isAlreadyExists(error))
+      recorder.event(cronJob, 'Warning', 'FailedCreate', `Error creating job: ${messageOf(error)}`)
     throw error
   }
 }
 
-async function deleteJob(
-  { context, cronJob, signal }: Performing,
-  name: string,
-  uid: string | undefined,
-): Promise<void> {
+async function deleteJob(context: ConfirmedContext, cronJob: CronJob, job: Job): Promise<void> {
   const recorder = context.recorder(component)
-  const resource = context.client.resource(jobResource, cronJob.metadata.namespace)
+  // A second deletion would replace the policy of the first, and could delete pods that a user has orphaned.
+  if (job.metadata.deletionTimestamp !== undefined) return
   try {
-    const options = { propagationPolicy: 'Background', preconditions: { uid }, signal } as const
-    await ignoreNotFound(resource.delete(name, options))
-    recorder.event(cronJob, 'Normal', 'SuccessfulDelete', `Deleted job ${name}`)
+    await ignoreNotFound(context.delete(jobResource, job, { propagationPolicy: 'Background' }))
+    recorder.event(cronJob, 'Normal', 'SuccessfulDelete', `Deleted job ${job.metadata.name}`)
   } catch (error) {
-    recorder.event(cronJob, 'Warning', 'FailedDelete', `Deleted job: ${messageOf(error)}`)
+    if (!isConflict(error))
+      recorder.event(cronJob, 'Warning', 'FailedDelete', `Deleted job: ${messageOf(error)}`)
     throw error
   }
 }

@@ -203,3 +203,18 @@ t.test('with surge, broken pods are all replaced at once', async (t) => {
   })
   t.same(plan.create, ['n3', 'n4', 'n1'])
 })
+
+t.test('with surge, the available one of two equally old and outdated pods is kept', async (t) => {
+  const plan = planDaemonSet({
+    set: setOf({ maxSurge: 1, maxUnavailable: 0 }),
+    nodes: [nodeOf('n1')],
+    pods: ['a', 'b'].map((name) => podOf({ name, nodeName: 'n1', ready: name === 'b' })),
+    hash: 'new',
+    nowMs: epochMs + 1000,
+    mayReplaceFailed: () => true,
+  })
+  t.same(
+    plan.delete.map(({ metadata }) => metadata.name),
+    ['a'],
+  )
+})

@@ -138,9 +138,14 @@ function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
   return { create, delete: [...replaceable, ...surplus], failed }
 }
 
-/** The duplicates: all but the oldest pod or, during a surge, all but the oldest of each revision. */
-function surplusOf(observed: ObservedDaemonSet, running: readonly Pod[]): readonly Pod[] {
-  if (limitsOf(observed, 1).maxSurge === 0) return running.slice(1)
+/**
+ * The duplicates: all but the oldest pod or, during a surge, all but one current and one outdated pod.
+ * Unlike Kubernetes, a surge prefers an available pod to an older one, because it promises that none is lost.
+ */
+function surplusOf(observed: ObservedDaemonSet, oldestFirst: readonly Pod[]): readonly Pod[] {
+  if (limitsOf(observed, 1).maxSurge === 0) return oldestFirst.slice(1)
+  const rankOf = (pod: Pod): number => Number(isAvailable(observed, pod)) + Number(isPodReady(pod))
+  const running = oldestFirst.toSorted((a, b) => rankOf(b) - rankOf(a))
   const isNew = (pod: Pod) => isUpdated(observed, pod)
   const updated = running.filter(isNew)
   const old = running.filter((pod) => !isNew(pod))

@@ -7,7 +7,7 @@ import { trusted } from '../../lib/api/meta/json.ts'
 import { controllerOf } from '../../lib/api/meta/owner.ts'
 import type { ReplicaSet } from '../../lib/api/persisted.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { deploymentOf } from '../testing/objects.ts'
+import { deploymentOf, podOf } from '../testing/objects.ts'
 import { planDeployment } from './plan.ts'
 
 /** The ReplicaSets of a Deployment whose collision count is 1, at once or before a response can arrive. */
@@ -79,9 +79,7 @@ t.test('an adopted ReplicaSet is not scaled by a cache that lacks its sibling', 
 })
 
 t.test('a Recreate rollout waits for an old pod that the cache lacks', async (t) => {
-  const world = await ClusterWorld.start(4n, {
-    controllers: ['deployment-controller', 'replicaset-controller'],
-  })
+  const world = await ClusterWorld.start(4n, { controllers: ['deployment-controller'] })
   const recreated = (image: string) => {
     const deployment = deploymentOf('web', { replicas: 1, image })
     assert(deployment.spec)
@@ -90,7 +88,10 @@ t.test('a Recreate rollout waits for an old pod that the cache lacks', async (t)
   await world.run(5000)
   world.api.silenceWatches(pods)
   world.api.set(deployments, recreated('web:1'))
-  await world.until(() => world.api.all(pods).length === 1, 'the old pod')
+  await world.until(() => world.replicaSetCount() === 1, 'the old ReplicaSet')
+  const [old] = world.api.all(replicaSets)
+  assert(old)
+  world.api.set(pods, podOf({ name: 'old', owner: { object: old, resource: replicaSets } }))
   world.api.set(deployments, recreated('web:2'))
   await world.run(20_000)
   t.same(

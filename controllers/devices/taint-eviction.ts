@@ -6,75 +6,47 @@ import { claimNamesOf } from '../../lib/api/resource/pod-claims.ts'
 import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
 import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
 import type { DeviceRequestAllocationResult, DeviceTaint } from '../../lib/api/types.ts'
-import { type Informer, keyOf, objectKey, splitKey } from '../../lib/client/index.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { CacheView } from '../framework/reads.ts'
 import { evictionMs, evictPod } from '../taint-eviction.ts'
 
+const component = 'device-taint-eviction-controller'
 const optional = { isOptional: true }
 const poolIndex = 'pool'
 
 export const deviceTaintEvictionController: Controller = {
-  name: 'device-taint-eviction-controller',
+  name: component,
   gate: 'DRADeviceTaints',
-  start: (context) => {
-    const [claims, slices] = [
-      context.informer(resourceClaims, optional),
-      context.informer(resourceSlices, optional),
-    ]
-    slices.addIndex(poolIndex, ({ spec }) => [`${spec.driver}/${spec.pool.name}`])
-    claims.addIndex(poolIndex, (claim) => resultsOf(claim).map(({ driver, pool }) => `${driver}/${pool}`))
-    const queue = context.reconciler('device-taint-eviction', {
-      reconcile: (key, signal) => reconcile(context, key, signal),
+  start: (setup) => {
+    setup.watch(resourceClaims, optional)
+    setup
+      .watch(resourceSlices, optional)
+      .addIndex(poolIndex, ({ spec }) => [`${spec.driver}/${spec.pool.name}`])
+    setup.reconcileEach(podResource, {
+      name: 'device-taint-eviction',
+      when: (pod) =>
+        pod.spec?.resourceClaims !== undefined &&
+        isPodScheduled(pod) &&
+        !isPodTerminal(pod) &&
+        !isPodTerminating(pod),
+      reconcile,
     })
-    const enqueueClaim = ({ metadata, status }: ResourceClaim): void => {
-      for (const { name } of status?.reservedFor ?? []) queue.add(objectKey(metadata.namespace, name))
-    }
-    const enqueueSlice = ({ spec }: ResourceSlice): void =>
-      claims.byIndex(poolIndex, `${spec.driver}/${spec.pool.name}`).forEach(enqueueClaim)
-    const enqueuePod = (pod: Pod): void => {
-      if (pod.spec?.resourceClaims) queue.add(keyOf(pod))
-    }
-    claims.onChange({ add: enqueueClaim, update: (_, claim) => enqueueClaim(claim) })
-    slices.onChange({ add: enqueueSlice, update: (_, slice) => enqueueSlice(slice) })
-    context.informer(podResource).onChange({ add: enqueuePod, update: (_, pod) => enqueuePod(pod) })
   },
 }
 
-async function reconcile(
-  context: ControllerContext,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const { namespace, name } = splitKey(key)
-  const pod = context.informer(podResource).get(namespace, name)
-  if (!pod || !isPodScheduled(pod) || isPodTerminal(pod) || isPodTerminating(pod)) return undefined
+async function reconcile(context: ControllerContext, pod: Pod): Promise<ReconcileResult | void> {
   const nowMs = context.nowMs()
+  const slices = context.read(resourceSlices, optional)
   const times = claimNamesOf(pod)
-    .flatMap((claimName) => context.informer(resourceClaims, optional).get(namespace, claimName) ?? [])
+    .flatMap((name) => context.read(resourceClaims, optional).get(pod.metadata.namespace, name) ?? [])
     .filter(({ status }) => status?.reservedFor?.some(({ uid }) => uid === pod.metadata.uid))
     .flatMap(resultsOf)
-    .flatMap(
-      (result) =>
-        evictionMs(
-          pod,
-          taintsOf(context.informer(resourceSlices, optional), result),
-          nowMs,
-          result.tolerations ?? [],
-        ) ?? [],
-    )
-  if (times.length === 0) return undefined
+    .flatMap((result) => evictionMs(pod, taintsOf(slices, result), nowMs, result.tolerations ?? []) ?? [])
+  if (times.length === 0) return
   if (Math.min(...times) > nowMs) return { requeueAfterMs: Math.min(...times) - nowMs }
-  await evictPod(
-    context,
-    pod,
-    {
-      manager: 'DeviceTaintManager',
-      component: 'device-taint-eviction-controller',
-      label: 'Device Taint manager',
-    },
-    signal,
-  )
-  return undefined
+  const confirmed = context.confirm()
+  const names = { manager: 'DeviceTaintManager', component, label: 'Device Taint manager' }
+  if (confirmed) await evictPod(confirmed, pod, names)
 }
 
 function resultsOf({ status }: ResourceClaim): readonly DeviceRequestAllocationResult[] {
@@ -83,7 +55,7 @@ function resultsOf({ status }: ResourceClaim): readonly DeviceRequestAllocationR
 
 /** According to the newest generation of the device's pool. */
 function taintsOf(
-  slices: Informer<ResourceSlice>,
+  slices: CacheView<ResourceSlice>,
   { driver, pool, device }: DeviceRequestAllocationResult,
 ): readonly DeviceTaint[] {
   const all = slices.byIndex(poolIndex, `${driver}/${pool}`)

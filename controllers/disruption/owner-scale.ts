@@ -5,26 +5,28 @@ import { deployments } from '../../lib/api/apps/deployment.ts'
 import { replicaSets } from '../../lib/api/apps/replica-set.ts'
 import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
 import { replicationControllers } from '../../lib/api/core/replication-controller.ts'
+import type { Resource } from '../../lib/api/kind.ts'
 import { valueAt } from '../../lib/api/meta/json.ts'
 import { controllerOf, parseApiVersion } from '../../lib/api/meta/owner.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'
-import type { ApiObject, Informer } from '../../lib/client/index.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { findResource } from '../framework/resource-lookup.ts'
 import type { OwnerScale } from './plan.ts'
 
 type Workload = ApiObject & { readonly spec?: { readonly replicas?: number | undefined } | undefined }
 
-/** By `group/kind`. */
-export function workloadInformers(context: ControllerContext): ReadonlyMap<string, Informer<Workload>> {
-  return new Map<string, Informer<Workload>>([
-    ['apps/Deployment', context.informer(deployments)],
-    ['apps/ReplicaSet', context.informer(replicaSets)],
-    ['apps/StatefulSet', context.informer(statefulSets)],
-    ['/ReplicationController', context.informer(replicationControllers)],
-  ])
+const workloads: readonly Resource<Workload>[] = [
+  deployments,
+  replicaSets,
+  statefulSets,
+  replicationControllers,
+]
+
+export function watchWorkloads(setup: ControllerSetup): void {
+  for (const resource of workloads) setup.watch(resource)
 }
 
 /** A ReplicaSet of a Deployment counts as the Deployment. Undefined: the owner is gone or has no scale. */
@@ -34,9 +36,10 @@ export async function ownerScale(
   namespace: string | undefined,
 ): Promise<OwnerScale | undefined> {
   const { apiVersion, kind, name, uid } = owner
-  const informer = workloadInformers(context).get(`${parseApiVersion(apiVersion).group}/${kind}`)
-  if (informer === undefined) return servedScale(context, owner, namespace)
-  const workload = informer.get(namespace, name)
+  const { group } = parseApiVersion(apiVersion)
+  const resource = workloads.find((each) => each.group === group && each.kind === kind)
+  if (resource === undefined) return servedScale(context, owner, namespace)
+  const workload = context.read(resource).get(namespace, name)
   if (workload?.metadata.uid !== uid) return undefined
   const above = kind === 'ReplicaSet' ? controllerOf(workload) : undefined
   return above?.kind === 'Deployment'
@@ -51,12 +54,12 @@ async function servedScale(
   namespace: string | undefined,
 ): Promise<OwnerScale | undefined> {
   try {
-    const resource = await findResource(client, owner, signal)
+    const resource = await findResource(client, owner)
     if (resource === undefined) return undefined
     const scale = await ignoreNotFound(
       client
         .resource(resource, resource.namespaced ? namespace : undefined)
-        .getSubresource(owner.name, 'scale', { signal }),
+        .getSubresource(owner.name, 'scale'),
     )
     if (valueAt(scale, ['metadata', 'uid']) !== owner.uid) return undefined
     return { uid: owner.uid, replicas: Number(valueAt(scale, ['spec', 'replicas']) ?? 0) }

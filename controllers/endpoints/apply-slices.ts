@@ -1,23 +1,19 @@
 /** Applies an EndpointSlice plan. */
 import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
 import type { ControllerContext } from '../framework/controller.ts'
-import { createOnce, ignoreNotFound } from '../framework/errors.ts'
+import { unlessChanged } from '../framework/errors.ts'
 import type { SlicePlan } from './slices.ts'
 
+/** False if the reconcile must end because the plan deletes a slice and is not confirmed. */
+export function mayApply(context: ControllerContext, plan: SlicePlan): boolean {
+  return plan.delete.length === 0 || context.confirm() !== undefined
+}
+
 /** Creates new slices first, so that no endpoint is ever missing. @throws ApiError, NetworkError */
-export async function applySlicePlan(
-  { client }: ControllerContext,
-  {
-    namespace,
-    plan,
-    signal,
-  }: { readonly namespace: string | undefined; readonly plan: SlicePlan; readonly signal: AbortSignal },
-): Promise<void> {
-  const resource = client.resource(endpointSlices, namespace)
-  for (const slice of plan.create) await createOnce(resource.create(slice, { signal }))
-  for (const slice of plan.update) await resource.update(slice, { signal })
-  for (const { metadata } of plan.delete) {
-    const preconditions = { uid: metadata.uid }
-    await ignoreNotFound(resource.delete(metadata.name, { preconditions, signal }))
+export async function applySlicePlan(context: ControllerContext, plan: SlicePlan): Promise<void> {
+  for (const slice of [...plan.create, ...plan.update]) await context.publish(endpointSlices, slice)
+  for (const slice of plan.delete) {
+    const confirmed = context.confirm()
+    if (confirmed) await unlessChanged(confirmed.delete(endpointSlices, slice))
   }
 }

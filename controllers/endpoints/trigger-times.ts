@@ -2,28 +2,27 @@
 import { podCondition } from '../../lib/api/core/pod-conditions.ts'
 import { withValueAt } from '../../lib/api/meta/json.ts'
 import type { Pod, Service } from '../../lib/api/persisted.ts'
-import { type ApiObject, keyOf } from '../../lib/client/index.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
+import type { ControllerContext } from '../framework/controller.ts'
 
 export const triggerTimeAnnotation = 'endpoints.kubernetes.io/last-change-trigger-time'
 
-export class TriggerTimes {
-  /** By Service and pod name, when the pod's readiness last changed. */
-  readonly #seen = new Map<string, ReadonlyMap<string, string>>()
+/** By the pod's name, when its readiness last changed. */
+const nothingSeen = (): { times?: ReadonlyMap<string, string> } => ({})
 
-  /** The earliest change since the last call. Undefined if none has a time, as when a pod was deleted. */
-  next(service: Service, pods: readonly Pod[]): string | undefined {
-    const before = this.#seen.get(keyOf(service))
-    const times = new Map(
-      pods.map((pod) => [pod.metadata.name, podCondition(pod, 'Ready')?.lastTransitionTime ?? '']),
-    )
-    this.#seen.set(keyOf(service), times)
-    if (!before) return service.metadata.creationTimestamp
-    return [...times].flatMap(([name, time]) => (time > (before.get(name) ?? '') ? [time] : [])).sort()[0]
-  }
-
-  forget(key: string): void {
-    this.#seen.delete(key)
-  }
+/** The earliest change since the last call. Undefined if none has a time, as when a pod was deleted. */
+export function nextTriggerTime(
+  context: Pick<ControllerContext, 'memory'>,
+  service: Service,
+  pods: readonly Pod[],
+): string | undefined {
+  const seen = context.memory(nothingSeen)
+  const before = seen.times
+  seen.times = new Map(
+    pods.map((pod) => [pod.metadata.name, podCondition(pod, 'Ready')?.lastTransitionTime ?? '']),
+  )
+  if (!before) return service.metadata.creationTimestamp
+  return [...seen.times].flatMap(([name, time]) => (time > (before.get(name) ?? '') ? [time] : [])).sort()[0]
 }
 
 export function withTriggerTime<T extends ApiObject>(object: T, time: string | undefined): T {

@@ -2,8 +2,7 @@
  * Controller references: an owner adopts orphans that match its selector and releases objects that no longer
  * match.
  *
- * `planAdoption` is pure, and `adoptAndRelease` applies it. Before adopting, a live read confirms that the
- * owner still exists with the same uid and is not being deleted. Each patch has a uid precondition.
+ * `planAdoption` is pure, and `adoptAndRelease` applies it. Each patch names the version that was judged.
  * Source: Kubernetes pkg/controller/controller_ref_manager.go.
  */
 import type { Resource } from '../../lib/api/kind.ts'
@@ -11,17 +10,18 @@ import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import { matchesLabels, type Selector } from '../../lib/api/meta/selector.ts'
 import { failedValidation, isNotFound } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
-import type { ApiClient, ApiObject, Informer } from '../../lib/client/index.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { ignoreNotFound } from './errors.ts'
+import type { ControllerContext, WatchedCache } from './controller.ts'
+import type { CacheView } from './reads.ts'
 
 /** Index of objects by the uid of their controller. */
 export const controllerIndex = 'controller-uid'
 /** Index of objects without a controller, by namespace. */
-export const orphanIndex = 'orphans-in-namespace'
+const orphanIndex = 'orphans-in-namespace'
 
 /** Adds the two indexes that `candidatesFor` needs. */
-export function addOwnerIndexes<T extends ApiObject>(informer: Informer<T>): void {
+export function addOwnerIndexes<T extends ApiObject>(informer: WatchedCache<T>): void {
   informer.addIndex(controllerIndex, (object) => {
     const uid = controllerOf(object)?.uid
     return uid === undefined ? [] : [uid]
@@ -31,14 +31,16 @@ export function addOwnerIndexes<T extends ApiObject>(informer: Informer<T>): voi
   )
 }
 
-/** Returns the objects that `owner` controls, and the orphans in its namespace. */
-export function candidatesFor<T extends ApiObject>(
-  informer: Informer<T>,
-  owner: Persisted<ApiObject>,
+/** Returns the objects that `owner` controls, and the orphans in its namespace that it selects. */
+function candidatesFor<T extends ApiObject>(
+  cache: CacheView<T>,
+  { metadata }: Persisted<ApiObject>,
+  selector: Selector,
 ): readonly T[] {
+  const isSelected = (orphan: T): boolean => matchesLabels(selector, orphan.metadata.labels)
   return [
-    ...informer.byIndex(controllerIndex, owner.metadata.uid),
-    ...informer.byIndex(orphanIndex, owner.metadata.namespace ?? ''),
+    ...cache.byIndex(controllerIndex, metadata.uid),
+    ...cache.byIndex(orphanIndex, metadata.namespace ?? '', isSelected),
   ]
 }
 
@@ -74,45 +76,49 @@ export function planAdoption<T extends ApiObject>(
 }
 
 export interface AdoptionOptions<O extends ApiObject, T extends ApiObject> {
-  readonly client: ApiClient
   readonly owner: Persisted<O>
   readonly ownerResource: Resource<O>
   readonly resource: Resource<T>
   readonly selector: Selector
-  readonly candidates: readonly Persisted<T>[]
+  /** Other objects are neither adopted, released nor returned. */
+  readonly isCandidate?: ((object: Persisted<T>) => boolean) | undefined
   /** Additional metadata for the adoption patch, such as a Job's finalizer. */
   readonly adoptMetadata?: ((object: T) => Readonly<Record<string, unknown>>) | undefined
-  readonly signal?: AbortSignal | undefined
 }
 
-/** Returns the objects that are owned afterwards, sorted by name. @throws ApiError, NetworkError */
+/**
+ * Returns the owned objects, sorted by name. Returns undefined if the reconcile must end, because it is not
+ * confirmed or has changed an owner. That change queues the key again.
+ * @throws ApiError, NetworkError
+ */
 export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
+  context: ControllerContext,
   options: AdoptionOptions<O, T>,
-): Promise<readonly Persisted<T>[]> {
-  const { client, owner, resource, selector, candidates, signal } = options
+): Promise<readonly Persisted<T>[] | undefined> {
+  const { owner, ownerResource, resource, selector, isCandidate = () => true } = options
+  const candidates = candidatesFor(context.read(resource), owner, selector).filter(isCandidate)
   const plan = planAdoption(owner, selector, candidates)
-  const objects = client.resource(resource, owner.metadata.namespace)
-  const owned = [...plan.owned]
-  if (plan.adopt.length > 0 && (await canAdopt(options))) {
-    for (const orphan of plan.adopt) {
-      const adopted = await patchQuietly(() =>
-        objects.patch(orphan.metadata.name, adoptPatch(options, orphan), { type: 'strategic', signal }),
-      )
-      sometimes('controllers: an orphan is adopted', adopted !== undefined)
-      if (adopted && matchesLabels(selector, adopted.metadata.labels)) owned.push(adopted)
-    }
+  const owned = plan.owned.toSorted(byName)
+  if (plan.adopt.length + plan.release.length === 0) return owned
+  const objects = context.confirm()?.client.resource(resource, owner.metadata.namespace)
+  if (!objects) return undefined
+  let hasChanged = false
+  const patch = async ({ metadata: { name, uid, resourceVersion } }: Persisted<T>, fields: object) => {
+    const metadata = { uid, resourceVersion, ...fields }
+    if (await unlessInvalid(objects.patch(name, { metadata }, { type: 'strategic' }))) hasChanged = true
+  }
+  for (const orphan of plan.adopt) {
+    sometimes('controllers: an orphan is adopted')
+    await patch(orphan, {
+      ownerReferences: [ownerReferenceFor(owner, ownerResource)],
+      ...options.adoptMetadata?.(orphan),
+    })
   }
   for (const object of plan.release) {
     sometimes('controllers: an object is released')
-    const patch = {
-      metadata: {
-        uid: object.metadata.uid,
-        ownerReferences: [{ $patch: 'delete', uid: owner.metadata.uid }],
-      },
-    }
-    await patchQuietly(() => objects.patch(object.metadata.name, patch, { type: 'strategic', signal }))
+    await patch(object, { ownerReferences: [{ $patch: 'delete', uid: owner.metadata.uid }] })
   }
-  return owned.sort(byName)
+  return hasChanged ? undefined : owned
 }
 
 /** Orders objects by name, then uid. */
@@ -127,38 +133,10 @@ export function compareTexts(a: string | undefined, b: string | undefined): numb
   return left < right ? -1 : left > right ? 1 : 0
 }
 
-function adoptPatch<O extends ApiObject, T extends ApiObject>(
-  options: AdoptionOptions<O, T>,
-  orphan: T,
-): unknown {
-  return {
-    metadata: {
-      uid: orphan.metadata.uid,
-      ownerReferences: [ownerReferenceFor(options.owner, options.ownerResource)],
-      ...options.adoptMetadata?.(orphan),
-    },
-  }
-}
-
-/** Reads the live owner, because the cached one may have been deleted or recreated. */
-async function canAdopt<O extends ApiObject, T extends ApiObject>(
-  options: AdoptionOptions<O, T>,
-): Promise<boolean> {
-  const { client, owner, ownerResource, signal } = options
-  const owners = client.resource(ownerResource, owner.metadata.namespace)
-  const live = await ignoreNotFound(owners.get(owner.metadata.name, { signal }))
-  const isReplaced = live !== undefined && live.metadata.uid !== owner.metadata.uid
-  const isLeaving = live?.metadata.deletionTimestamp !== undefined
-  sometimes('adoption: a live read finds the owner gone', !live)
-  sometimes('adoption: a live read finds the owner replaced', isReplaced)
-  sometimes('adoption: a live read finds the owner terminating', isLeaving)
-  return live !== undefined && !isReplaced && !isLeaving
-}
-
 /** Ignores 404 (the object was deleted) and a failed validation (it was recreated with another uid). */
-async function patchQuietly<T>(patch: () => Promise<T>): Promise<T | undefined> {
+async function unlessInvalid<T>(patch: Promise<T>): Promise<T | undefined> {
   try {
-    return await patch()
+    return await patch
   } catch (error) {
     if (isNotFound(error) || failedValidation(error)) return undefined
     throw error

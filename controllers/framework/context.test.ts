@@ -25,7 +25,10 @@ t.test('a failed assertion in a reconcile is fatal, and another error is retried
   const reconcile = async () => {
     if (errors.length > 0) throw errors.shift()
   }
-  running.contextOf({ name: 'ttl-controller' }).reconciler('failing', { reconcile }).add('key')
+  running
+    .setupOf({ name: 'ttl-controller' })
+    .reconcileKeys({ name: 'failing', sources: [], reconcile })
+    .add('key')
   await Promise.all([running.start(), world.run(1000)])
   await tasks.close()
   t.same(
@@ -37,7 +40,7 @@ t.test('a failed assertion in a reconcile is fatal, and another error is retried
 t.test('a periodic task that is interrupted by the end of a term logs no error', async (t) => {
   const { world, platform, tasks, running } = setUp()
   let runs = 0
-  running.contextOf({ name: 'ttl-controller' }).every('slow', 1000, (signal) => {
+  running.setupOf({ name: 'ttl-controller' }).every('slow', 1000, ({ signal }) => {
     runs += 1
     return sleep(platform.clock, 60_000, signal)
   })
@@ -50,9 +53,11 @@ t.test('a periodic task that is interrupted by the end of a term logs no error',
 t.test('a key that keeps changing is paced, and does not delay other keys', async (t) => {
   const { world, platform, tasks, running } = setUp()
   const timesMs: Record<string, number[]> = { busy: [], quiet: [] }
-  const queue = running.contextOf({ name: 'ttl-controller' }).reconciler('loop', {
+  const queue = running.setupOf({ name: 'ttl-controller' }).reconcileKeys({
+    name: 'loop',
+    sources: [],
     workers: 1,
-    reconcile: async (key) => {
+    reconcile: async (_, key) => {
       timesMs[key]?.push(world.nowMs)
       await sleep(platform.clock, 1)
       if (key === 'busy') queue.add(key)
@@ -74,7 +79,9 @@ t.test('a key that keeps changing is paced, and does not delay other keys', asyn
 t.test('a delayed key is reconciled soon after the clock has stepped', async (t) => {
   const { world, tasks, running } = setUp()
   let runs = 0
-  const queue = running.contextOf({ name: 'ttl-controller' }).reconciler('daily', {
+  const queue = running.setupOf({ name: 'ttl-controller' }).reconcileKeys({
+    name: 'daily',
+    sources: [],
     reconcile: async () => {
       runs += 1
       return { requeueAfterMs: 86_400_000 }

@@ -1,44 +1,41 @@
-/** Builds the controllers' context for one leadership term, and runs its queues and loops. */
+/** Builds each controller's setup for one leadership term, and starts its loops when it may work. */
 import { defaultFeatures } from '../../lib/api/features.ts'
+import type { Resource } from '../../lib/api/kind.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
 import {
-  ApiError,
-  isAlreadyExists,
-  isConflict,
-  isNamespaceTerminating,
-  isNotFound,
-} from '../../lib/api/meta/status.ts'
-import {
+  type ApiObject,
   createEventRecorder,
   type EventRecorder,
   type Informers,
+  type InformerScope,
+  type NextTerm,
   type StallDegree,
   type Syncing,
-  type NextTerm,
   WorkQueue,
 } from '../../lib/client/index.ts'
-import { assert, AssertionFailed, messageOf } from '../../lib/platform/assert.ts'
+import { assert } from '../../lib/platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
-import { beginDecision } from '../../lib/platform/instrumentation/decisions.ts'
-import { StallRecord } from '../../lib/platform/timeouts/liveness.ts'
-import { NetworkError } from '../../lib/platform/network.ts'
-import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
+import type { StallRecord } from '../../lib/platform/timeouts/liveness.ts'
 import { accountOf } from '../accounts.ts'
+import { readClient } from './clients.ts'
 import type {
   Controller,
-  ControllerContext,
+  ControllerEnvironment,
   ControllerManagerConfig,
   ControllerPlatform,
-  Reconciler,
+  ControllerSetup,
 } from './controller.ts'
-import { KeyRateLimiter } from './key-rate-limiter.ts'
+import type { DeciderOptions } from './decider.ts'
+import { byObjectKey, keySource } from './keys.ts'
+import { CacheReaders } from './reads.ts'
+import { type LoopOptions, QueueWorkers, runPeriodically } from './workers.ts'
 
-const workersDefault = 5
 const clockCheckMs = 10_000
 /** The maximum retry delay for a failing key. */
 const retryDelayMsMax = 60_000
 
 export interface RunningContext {
-  contextOf(controller: Omit<Controller, 'start'>): ControllerContext
+  setupOf(controller: Omit<Controller, 'start'>): ControllerSetup
   /**
    * Starts the informers, and each controller once the term has begun and its own caches have synced.
    * Resolves when all have.
@@ -53,19 +50,18 @@ export interface RunningContext {
 }
 
 /** What one controller has asked for during its setup. */
-interface Setup extends Omit<Controller, 'start'> {
+interface Registration extends Omit<Controller, 'start'> {
+  /** The caches that it waits for. */
   readonly caches: Set<Syncing>
+  /** Those that it has declared while it was running. */
+  readonly lateCaches: Set<Syncing>
   readonly starters: (() => void)[]
   readonly queues: WorkQueue[]
-  /** By queue and key. */
   readonly waits: Map<string, StallRecord>
   isRunning: boolean
 }
 
-/** A task with a longer period waits for objects to age, and not for them to change. */
-const pollPeriodMsMax = 60_000
-
-/** The controllers' handlers run while the replica stands by, and their keys wait for the term. */
+/** The controllers' caches fill while the replica stands by, and their keys wait for the term. */
 export function createContext(
   platform: ControllerPlatform,
   config: ControllerManagerConfig,
@@ -74,37 +70,30 @@ export function createContext(
   const { clock } = platform
   const { informers, tasks } = term
   const recorders = new Map<string, EventRecorder>()
-  const setups: Setup[] = []
+  const sharedCacheOf = trackedCaches(informers)
+  const registrations: Registration[] = []
   let hasStarted = false
-  const startWhenReady = async (setup: Setup, signal: AbortSignal): Promise<void> => {
+  const startWhenReady = async (registration: Registration, signal: AbortSignal): Promise<void> => {
     const overlapMs = (await term.begun()).exclusiveFromMs - clock.monotonicMs()
-    if (setup.callsOutside && overlapMs > 0) await sleep(clock, overlapMs, signal)
-    await informers.waitForSync(signal, setup.caches)
-    setup.isRunning = true
-    for (const queue of setup.queues) queue.release()
-    for (const start of setup.starters) start()
+    if (registration.callsOutside && overlapMs > 0) await sleep(clock, overlapMs, signal)
+    await informers.waitForSync(signal, registration.caches)
+    registration.isRunning = true
+    for (const queue of registration.queues) queue.release()
+    for (const start of registration.starters) start()
   }
   return {
-    contextOf: (controller) => {
-      const setup: Setup = {
-        ...controller,
-        caches: new Set(),
-        starters: [],
-        queues: [],
-        waits: new Map(),
-        isRunning: false,
-      }
-      setups.push(setup)
+    setupOf: (controller) => {
+      const registration = newRegistration(controller)
+      registrations.push(registration)
       const account = accountOf(controller.name)
       const client = (account === undefined ? undefined : config.clientOf?.(account)) ?? config.client
-      return {
-        ...loopsOf(platform, tasks, setup),
-        ...cachesOf(term, setup),
+      const api = term.fenced(client, () => registration.isRunning)
+      const environment: ControllerEnvironment = {
         platform,
         config,
-        client: term.fenced(client, () => setup.isRunning),
         features: config.features ?? defaultFeatures,
         signal: tasks.signal,
+        client: readClient(api, tasks.signal),
         recorder: (component) => {
           const recorder =
             recorders.get(component) ??
@@ -115,20 +104,94 @@ export function createContext(
         nowMs: () => clock.wallMs(),
         now: () => formatTime(clock.wallMs()),
       }
+      const cacheOf = declaredCaches(registration, sharedCacheOf)
+      return setupFor(registration, sharedCacheOf, {
+        environment,
+        api,
+        cacheOf,
+        tasks,
+        waits: registration.waits,
+      })
     },
     start: async () => {
       informers.start()
-      tasks.run('clock steps', (signal) => followClockSteps(platform, setups, signal))
-      for (const setup of setups) tasks.run(setup.name, (signal) => startWhenReady(setup, signal))
+      tasks.run('clock steps', (signal) => followClockSteps(platform, registrations, signal))
+      for (const each of registrations) tasks.run(each.name, (signal) => startWhenReady(each, signal))
       const { started } = await term.begun()
       await informers.waitForSync(tasks.signal)
       hasStarted = true
       started()
     },
     hasStarted: () => hasStarted,
-    stalls: (degree) => (informers.stall() ? stallsOf(informers, setups, degree) : new Map()),
-    waits: () => setups.flatMap(({ waits }) => [...waits.values()].flatMap(({ reason }) => reason ?? [])),
+    stalls: (degree) => (informers.stall() ? stallsOf(informers, registrations, degree) : new Map()),
+    waits: () =>
+      registrations.flatMap(({ waits }) => [...waits.values()].flatMap(({ reason }) => reason ?? [])),
   }
+}
+
+function newRegistration(controller: Omit<Controller, 'start'>): Registration {
+  const caches = { caches: new Set<Syncing>(), lateCaches: new Set<Syncing>() }
+  return { ...controller, ...caches, starters: [], queues: [], waits: new Map(), isRunning: false }
+}
+
+type CacheOf = DeciderOptions['cacheOf']
+
+function trackedCaches(informers: Informers): CacheOf {
+  const known = new Map<Syncing, unknown>()
+  return (resource, scope) => {
+    const informer = informers.for(resource, scope)
+    if (!known.has(informer)) known.set(informer, { informer, readers: new CacheReaders(informer.stale) })
+    return trusted(known.get(informer))
+  }
+}
+
+/** Nothing has waited for any other cache, and an empty one would look as if all its objects were deleted. */
+function declaredCaches({ name, caches, lateCaches }: Registration, cacheOf: CacheOf): CacheOf {
+  return (resource, scope) => {
+    const cache = cacheOf(resource, scope)
+    assert(
+      caches.has(cache.informer) || lateCaches.has(cache.informer),
+      () => `${name} reads ${resource.resource}, so its start must call setup.watch for them`,
+    )
+    return cache
+  }
+}
+
+function setupFor(registration: Registration, cacheOf: CacheOf, loops: LoopOptions): ControllerSetup {
+  const { clock, metrics } = loops.environment.platform
+  const declare = <T extends ApiObject>(resource: Resource<T>, scope: InformerScope | undefined) => {
+    const cache = cacheOf(resource, scope)
+    registration[registration.isRunning ? 'lateCaches' : 'caches'].add(cache.informer)
+    return cache
+  }
+  let sourceCount = 0
+  const setup: ControllerSetup = {
+    ...loops.environment,
+    watch: (resource, scope) => {
+      const { informer, readers } = declare(resource, scope)
+      const { hasSynced, onChange } = informer.stale
+      return { hasSynced, onChange, addIndex: (name, valuesOf) => readers.addIndex(name, valuesOf) }
+    },
+    keysOf: (resource, options = {}) => {
+      sourceCount += 1
+      const { stale } = declare(resource, options.scope).informer
+      return keySource(stale, options, `keys ${sourceCount} of ${registration.name}`)
+    },
+    reconcileEach: (resource, reconciler) =>
+      setup.reconcileKeys(byObjectKey(resource, reconciler, setup.keysOf(resource, reconciler))),
+    reconcileKeys: (reconciler) => {
+      const { name, sources } = reconciler
+      const queue = new WorkQueue({ clock, name, metrics, maxDelayMs: retryDelayMsMax, isHeld: true })
+      loops.tasks.signal.addEventListener('abort', () => queue.close(), { once: true })
+      for (const source of sources) source.onChange((key) => queue.add(key))
+      registration.queues.push(queue)
+      registration.starters.push(() => new QueueWorkers(loops, queue, reconciler).start())
+      return queue
+    },
+    every: (name, periodMs, task) =>
+      void registration.starters.push(() => runPeriodically(loops, { name, periodMs }, task)),
+  }
+  return setup
 }
 
 /**
@@ -137,7 +200,7 @@ export function createContext(
  */
 async function followClockSteps(
   { clock }: ControllerPlatform,
-  setups: readonly Setup[],
+  registrations: readonly Registration[],
   signal: AbortSignal,
 ): Promise<void> {
   const offsetMs = (): number => clock.wallMs() - clock.monotonicMs()
@@ -145,140 +208,19 @@ async function followClockSteps(
     const beforeMs = offsetMs()
     await sleep(pollingClock(clock), clockCheckMs, signal)
     if (Math.abs(offsetMs() - beforeMs) < clockCheckMs) continue
-    for (const { queues } of setups) for (const queue of queues) queue.endDelays()
+    for (const { queues } of registrations) for (const queue of queues) queue.endDelays()
   }
 }
 
 function stallsOf(
   informers: Informers,
-  setups: readonly Setup[],
+  registrations: readonly Registration[],
   degree: StallDegree | undefined,
 ): ReadonlyMap<string, string> {
   const stalls = new Map<string, string>()
-  for (const { name, caches } of setups) {
+  for (const { name, caches } of registrations) {
     const stall = informers.stall(caches, degree)
     if (stall !== undefined) stalls.set(name, stall)
   }
   return stalls
-}
-
-function cachesOf(
-  { informers, tasks }: NextTerm,
-  setup: Setup,
-): Pick<ControllerContext, 'informer' | 'current' | 'lateInformer'> {
-  return {
-    informer: (resource, scope) => {
-      const informer = informers.for(resource, scope)
-      if (!setup.isRunning) setup.caches.add(informer)
-      // An empty cache would look as if every object had been deleted.
-      else
-        assert(
-          informer.hasSynced(),
-          () => `${setup.name} reads ${resource.resource} without having waited for them`,
-        )
-      return informer.stale
-    },
-    current: (resource) => informers.for(resource).current(tasks.signal),
-    lateInformer: (resource) => informers.for(resource).stale,
-  }
-}
-
-function loopsOf(
-  platform: ControllerPlatform,
-  tasks: TaskGroup,
-  { starters, queues, waits }: Setup,
-): Pick<ControllerContext, 'reconciler' | 'every'> {
-  const { clock, metrics } = platform
-  return {
-    reconciler: (name, reconciler) => {
-      const queue = new WorkQueue({ clock, name, metrics, maxDelayMs: retryDelayMsMax, isHeld: true })
-      tasks.signal.addEventListener('abort', () => queue.close(), { once: true })
-      queues.push(queue)
-      starters.push(() => startWorkers(tasks, { platform, name, queue, reconciler, waits }))
-      return queue
-    },
-    every: (name, periodMs, task) => {
-      starters.push(() =>
-        tasks.run(name, async (signal) => {
-          while (!signal.aborted) {
-            await task(signal).catch((error: unknown) => {
-              if (!signal.aborted) report(platform, name, '', error)
-            })
-            await sleep(periodMs < pollPeriodMsMax ? pollingClock(clock) : clock, periodMs, signal).catch(
-              () => {},
-            )
-          }
-        }),
-      )
-    },
-  }
-}
-
-interface Loop extends Pick<Setup, 'waits'> {
-  readonly platform: ControllerPlatform
-  readonly name: string
-  readonly queue: WorkQueue
-  readonly reconciler: Reconciler
-}
-
-function startWorkers(tasks: TaskGroup, loop: Loop): void {
-  const { platform, name, queue, reconciler } = loop
-  const workers = reconciler.workers ?? workersDefault
-  const limiter = new KeyRateLimiter(platform.clock)
-  for (let worker = 0; worker < workers; worker += 1) {
-    tasks.run(`${name} worker ${worker}`, async (signal) => {
-      for (;;) {
-        const key = await queue.next()
-        if (key === undefined || signal.aborted) return
-        const waitMs = limiter.admit(key)
-        if (waitMs === 0) await work(loop, key, signal)
-        else queue.addAfter(key, waitMs)
-        queue.done(key)
-      }
-    })
-  }
-}
-
-/** Reconciles one key, then forgets it, requeues it, or retries it with backoff. */
-async function work(loop: Loop, key: string, signal: AbortSignal): Promise<void> {
-  const { platform, name, queue, reconciler } = loop
-  try {
-    beginDecision(signal)
-    const result = await reconciler.reconcile(key, signal)
-    noteWait(loop, key, result?.wait)
-    if (result?.wait && result.requeueAfterMs === undefined) return queue.addRateLimited(key)
-    queue.forget(key)
-    if (result?.requeueAfterMs !== undefined) queue.addAfter(key, result.requeueAfterMs)
-  } catch (error) {
-    if (signal.aborted) return
-    report(platform, name, key, error)
-    queue.addRateLimited(key)
-  }
-}
-
-function noteWait({ platform, name, waits }: Loop, key: string, wait: string | undefined): void {
-  const id = `${name} ${key}`
-  if (wait === undefined) return void waits.delete(id)
-  const record = waits.get(id) ?? new StallRecord(platform.clock)
-  record.failed(wait)
-  waits.set(id, record)
-}
-
-/**
- * A failed assertion stops the process, and a standby takes over. Any other error may be due to one object,
- * which must not stop the work on all others.
- */
-function report(platform: ControllerPlatform, controller: string, key: string, error: unknown): void {
-  if (error instanceof AssertionFailed) return platform.fatal(error)
-  const fields = { controller, key, error: messageOf(error) }
-  if (isConflict(error) || isNotFound(error) || isAlreadyExists(error) || isNamespaceTerminating(error)) {
-    platform.log.debug('reconcile again', fields)
-  } else if (error instanceof ApiError || error instanceof NetworkError) {
-    platform.log.warn('reconcile failed', fields)
-  } else {
-    platform.log.error('reconcile failed unexpectedly', {
-      ...fields,
-      stack: error instanceof Error ? error.stack : undefined,
-    })
-  }
 }

@@ -5,9 +5,7 @@ import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
 import { jobs } from '../../lib/api/batch/job.ts'
 import { configMaps } from '../../lib/api/core/config-map.ts'
 import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import { pods } from '../../lib/api/core/pod.ts'
-import { secrets } from '../../lib/api/core/secret.ts'
 import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import type { Kind } from '../../lib/api/kind.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
@@ -49,77 +47,22 @@ for (const [controller, kind, setUp] of cases) {
   )
 }
 
-const metadata = { name: 'unseen', namespace: 'default', uid: 'u1', resourceVersion: '1' }
-const ownerReferences = [{ apiVersion: 'batch/v1', kind: 'Job', name: 'unseen', uid: 'u1', controller: true }]
-const setOwnedPod = ({ api }: ClusterWorld, finalizers: string[]) => {
-  const pod = podOf({ name: 'p' })
-  api.set(pods, { ...pod, metadata: { ...pod.metadata, ownerReferences, finalizers } })
-}
-
-const waiting: readonly [
-  controller: string,
-  unseen: Kind,
-  setUp: (world: ClusterWorld) => unknown,
-  isDone: (world: ClusterWorld) => boolean,
-][] = [
-  [
-    'garbage-collector-controller',
-    anyKind(jobs),
-    (world) => setOwnedPod(world, []),
-    (world) => world.activePods().length === 0,
-  ],
-  [
-    'job-controller',
-    anyKind(jobs),
-    (world) => setOwnedPod(world, ['batch.kubernetes.io/job-tracking']),
-    (world) => !world.activePods()[0]?.metadata.finalizers?.length,
-  ],
-  [
-    'persistentvolume-binder-controller',
-    anyKind(persistentVolumeClaims),
-    ({ api }) =>
-      api.set(persistentVolumes, {
-        apiVersion: 'v1',
-        kind: 'PersistentVolume',
-        metadata: { name: 'v' },
-        spec: { claimRef: metadata, persistentVolumeReclaimPolicy: 'Retain' },
-      }),
-    ({ api }) => api.all(persistentVolumes)[0]?.status?.phase === 'Released',
-  ],
-  [
-    'serviceaccount-token-controller',
-    anyKind(serviceAccounts),
-    ({ api }) =>
-      api.set(secrets, {
-        apiVersion: 'v1',
-        kind: 'Secret',
-        type: 'kubernetes.io/service-account-token',
-        metadata: {
-          name: 's',
-          namespace: 'default',
-          annotations: { 'kubernetes.io/service-account.name': 'unseen' },
-        },
-      }),
-    ({ api }) => api.all(secrets).length === 0,
-  ],
-]
-
-for (const [controller, kind, setUp, isDone] of waiting) {
-  t.test(
-    `${controller} notices the deletion of a ${kind.kind} that only a live read has shown`,
-    async (t) => {
-      const world = await ClusterWorld.start(1n, { controllers: [controller], managers: 0 })
-      setUp(world)
-      world.api.serve = (path) =>
-        path.endsWith(`/${kind.resource}/unseen`)
-          ? { apiVersion: 'v1', kind: kind.kind, metadata }
-          : undefined
-      await world.startManager('c1')
-      await world.run(10_000)
-      t.notOk(isDone(world))
-      world.api.serve = () => undefined
-      await world.run(10_000)
-      t.ok(isDone(world))
-    },
-  )
-}
+t.test(
+  'the garbage collector notices the deletion of an owner that only a live read has shown',
+  async (t) => {
+    const world = await ClusterWorld.start(1n, { controllers: ['garbage-collector-controller'], managers: 0 })
+    const owner = {
+      apiVersion: 'batch/v1',
+      kind: 'Job',
+      metadata: { name: 'unseen', uid: 'u1', resourceVersion: '1' },
+    }
+    world.api.set(pods, podOf({ name: 'p', owner: { object: owner, resource: jobs } }))
+    world.api.serve = (path) => (path.endsWith('/jobs/unseen') ? owner : undefined)
+    await world.startManager('c1')
+    await world.run(10_000)
+    t.equal(world.activePods().length, 1)
+    world.api.serve = () => undefined
+    await world.run(10_000)
+    t.equal(world.activePods().length, 0)
+  },
+)

@@ -1,10 +1,17 @@
 /**
- * The interface between the manager and a controller: a name and a setup function. Setup and the handlers
- * of informers also run in a standby, so they must send no request. Workers begin once the replica leads and
- * their own caches have synced, and all stops when leadership is lost.
+ * The interface between the manager and a controller.
+ *
+ *   start(setup)        names the caches that it reads, and the kind that it reconciles
+ *   reconcile(context)  reads caches, plans, and writes
+ *
+ * The framework records what each reconcile reads. It queues the key again when any of that changes, and
+ * brings those caches up to date before the reconcile may do anything irreversible (`confirm`).
  */
 import type { Features } from '../../lib/api/features.ts'
 import type { Gate } from '../../lib/api/gates.ts'
+import type { Resource } from '../../lib/api/kind.ts'
+import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
 import type {
   ApiClient,
   ApiObject,
@@ -14,11 +21,126 @@ import type {
   LeaderElectionSettings,
   WorkQueue,
 } from '../../lib/client/index.ts'
-import type { Resource } from '../../lib/api/kind.ts'
-import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
-import type { Persisted } from '../../lib/api/persisted.ts'
 import type { CertificateSigner } from '../../lib/platform/crypto.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
+import type { ConfirmedWrites, ReadClient, ReversibleWrites } from './clients.ts'
+import type { CacheView } from './reads.ts'
+
+/** An entry in `catalog.ts`. */
+export interface Controller {
+  /** The name in `--controllers`: upstream's, if it has this controller. */
+  readonly name: string
+  /** The controller runs only if this feature gate is on. */
+  readonly gate?: Gate
+  /** It calls storage drivers or a cloud, which cannot be fenced, so it starts only in an exclusive term. */
+  readonly callsOutside?: boolean
+  /**
+   * This also runs in a standby, so it must send no request. Reconciles begin once the replica leads and the
+   * controller's caches have synced, and they stop when leadership is lost.
+   */
+  readonly start: (setup: ControllerSetup) => void
+}
+
+/** What a controller has both during its setup and in a reconcile. */
+export interface ControllerEnvironment {
+  readonly platform: ControllerPlatform
+  readonly config: ControllerManagerConfig
+  readonly features: Features
+  /** Aborts when leadership ends. Every request of `client` carries it. */
+  readonly signal: AbortSignal
+  /** Reads from the apiserver with this controller's permissions. Such a read wakes nothing. */
+  readonly client: ReadClient
+  recorder(component: string): EventRecorder
+  nowMs(): number
+  /** `nowMs` as metav1.Time. */
+  now(): string
+}
+
+export interface ControllerSetup extends ControllerEnvironment {
+  /**
+   * Declares a cache that the reconciles read. `onChange` is for the few controllers that need the history of
+   * an object. A cache that is declared after the start is not awaited, so check `hasSynced`.
+   */
+  watch<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): WatchedCache<Persisted<T>>
+  /** Reconciles each object of a kind when it changes, and when anything changes that its last run read. */
+  reconcileEach<T extends ApiObject>(
+    resource: Resource<T>,
+    reconciler: ObjectReconciler<Persisted<T>>,
+  ): WorkQueue
+  /** For work that is not about one existing object, as when it follows a deletion. */
+  reconcileKeys(reconciler: KeyReconciler): WorkQueue
+  /** The keys that the objects of a kind stand for. They are queued when such an object changes or goes. */
+  keysOf<T extends ApiObject>(resource: Resource<T>, options?: KeyOptions<Persisted<T>>): KeySource
+  /**
+   * Runs `task` at the start and then every `periodMs`. Changes do not wake it. A period below a minute is for
+   * polling; see `pollingClock`.
+   */
+  every(name: string, periodMs: number, task: (context: ControllerContext) => Promise<void>): void
+}
+
+export type WatchedCache<T> = Pick<Informer<T>, 'addIndex' | 'hasSynced' | 'onChange'>
+
+/** What one reconcile works with. */
+export interface ControllerContext extends ControllerEnvironment, ReversibleWrites {
+  /**
+   * A cache that the setup has declared. It may be stale until `confirm` succeeds. A change to what the
+   * reconcile reads from it queues the key again, also if that was the absence of an object.
+   */
+  read<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): CacheView<Persisted<T>>
+  /**
+   * Returns the context for irreversible actions, if the caches that were read include every write that
+   * preceded this reconcile. Otherwise the reconcile must return without that action. The framework then
+   * updates those caches and runs it again at once, so do what must not be repeated after this call.
+   */
+  confirm(): ConfirmedContext | undefined
+  /** State that is kept between the reconciles of this object or key. `create` also identifies it. */
+  memory<M>(create: () => M): M
+}
+
+/** A write through it fails an assertion if a further cache was read after `confirm`. */
+export type ConfirmedContext = Omit<ControllerContext, 'client'> & ConfirmedWrites
+
+/** The outcome of a reconcile, which may request a delayed requeue. One that throws is retried with backoff. */
+export interface ReconcileResult {
+  readonly requeueAfterMs?: number | undefined
+  /**
+   * Says what cannot go on until a kind can be read. `skedia status` shows it. Without `requeueAfterMs`, the
+   * key is retried with backoff.
+   */
+  readonly wait?: string | undefined
+}
+
+interface Reconciler<Subject> {
+  /** The label of its queue's metrics. */
+  readonly name: string
+  /** The number of concurrent reconciles. Defaults to 5. */
+  readonly workers?: number | undefined
+  /** Never runs concurrently for one key. */
+  readonly reconcile: (context: ControllerContext, subject: Subject) => Promise<ReconcileResult | void>
+}
+
+export interface ObjectReconciler<T> extends Reconciler<T>, Omit<KeyOptions<T>, 'keys'> {}
+
+export interface KeyReconciler extends Reconciler<string> {
+  /** The reads and the memory of a key are kept while one of these has the key. */
+  readonly sources: readonly KeySource[]
+}
+
+export interface KeyOptions<T> {
+  readonly scope?: InformerScope | undefined
+  /** Default: `namespace/name`. */
+  readonly keys?: ((object: T) => readonly string[]) | undefined
+  /** Other objects are ignored, and cost no memory. */
+  readonly when?: ((object: T) => boolean) | undefined
+  /** An update counts only if this part of the object differs. */
+  readonly only?: ((object: T) => unknown) | undefined
+}
+
+export interface KeySource {
+  onChange(enqueue: (key: string) => void): void
+  /** Undefined if no object stands for the key. The value changes when the key's own object is replaced. */
+  find(key: string): string | undefined
+}
 
 export type ControllerPlatform = Pick<
   Platform,
@@ -56,82 +178,4 @@ export interface ControllerManagerConfig {
   readonly isOnlyReplica?: boolean
   /** Cloud provider controllers to run in addition to the catalog. */
   readonly cloudControllers?: readonly Controller[] | undefined
-}
-
-/** The outcome of a reconcile, which may request a delayed requeue. */
-export interface ReconcileResult {
-  readonly requeueAfterMs?: number | undefined
-  /**
-   * Says what cannot go on until a kind can be read. `skedia status` shows it. Without `requeueAfterMs`, the
-   * key is retried with backoff.
-   */
-  readonly wait?: string | undefined
-}
-
-/**
- * The result after creating an object. If that is deleted again while the watch is broken, the informer's new
- * list shows neither change, and nothing else would requeue the key.
- */
-export const afterCreate: ReconcileResult = { requeueAfterMs: 30_000 }
-
-/** The result after a live read has found an object that the cache lacks: its deletion may go unseen too. */
-export const afterCacheMiss: ReconcileResult = { requeueAfterMs: 5000 }
-
-export interface Reconciler {
-  /**
-   * Never runs concurrently for one key. It is level-triggered: it must read the current state from the
-   * caches.
-   */
-  readonly reconcile: (key: string, signal: AbortSignal) => Promise<ReconcileResult | undefined | void>
-  /** The number of concurrent reconciles. Defaults to 5. */
-  readonly workers?: number | undefined
-}
-
-export interface ControllerContext {
-  readonly platform: ControllerPlatform
-  /** Has this controller's permissions. Informers are shared and use the manager's. */
-  readonly client: ApiClient
-  readonly config: ControllerManagerConfig
-  readonly features: Features
-  /** Aborts when leadership ends. */
-  readonly signal: AbortSignal
-  /**
-   * Returns a cache that is loaded, but may be stale. Call this during setup for each cache that the
-   * controller reads, so that its workers wait for it.
-   * @throws if the workers run, and the cache has not synced
-   */
-  informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
-  /**
-   * The same cache, once it includes every write that preceded this call. Use this, or a live read, before
-   * the absence of an object leads to something that cannot be undone.
-   * @throws ApiError
-   */
-  current<T extends ApiObject>(resource: Resource<T>): Promise<Informer<Persisted<T>>>
-  /** For a kind that is not known during setup. The caller must check `hasSynced`. */
-  lateInformer<T extends ApiObject>(resource: Resource<T>): Informer<Persisted<T>>
-  recorder(component: string): EventRecorder
-  /**
-   * Creates a work queue whose workers start once the caches have synced. Failed keys are retried with
-   * backoff.
-   */
-  reconciler(name: string, reconciler: Reconciler): WorkQueue
-  /**
-   * Runs `task` once the caches have synced, and then every `periodMs`. Failures are logged. A period below a
-   * minute is for polling; see `pollingClock`.
-   */
-  every(name: string, periodMs: number, task: (signal: AbortSignal) => Promise<void>): void
-  nowMs(): number
-  /** `nowMs` as metav1.Time. */
-  now(): string
-}
-
-/** An entry in `catalog.ts`. */
-export interface Controller {
-  /** The name in `--controllers`: upstream's, if it has this controller. */
-  readonly name: string
-  /** The controller runs only if this feature gate is on. */
-  readonly gate?: Gate
-  /** It calls storage drivers or a cloud, which cannot be fenced, so it starts only in an exclusive term. */
-  readonly callsOutside?: boolean
-  readonly start: (context: ControllerContext) => void
 }

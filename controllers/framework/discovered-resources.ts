@@ -6,8 +6,9 @@ import type { Resource } from '../../lib/api/kind.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { isArray, isObject, valueAt } from '../../lib/api/meta/json.ts'
 import type { APIService } from '../../lib/api/types.ts'
-import { type ApiClient, type ApiObject, keyOf, listAll } from '../../lib/client/index.ts'
+import { type ApiObject, keyOf, listAll } from '../../lib/client/index.ts'
 import { ignoreNotFound } from './errors.ts'
+import type { ReadClient } from './clients.ts'
 
 export interface DiscoveredResource extends Resource {
   readonly verbs: readonly string[]
@@ -25,12 +26,12 @@ export interface Discovered {
 const accept = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json'
 
 /** @throws ApiError, NetworkError */
-async function discoverResources(client: ApiClient, signal: AbortSignal): Promise<Discovered> {
-  return discoveredIn(await client.read('/apis', { accept, signal }))
+async function discoverResources(client: ReadClient): Promise<Discovered> {
+  return discoveredIn(await client.read('/apis', { accept }))
 }
 
 /** The metadata of the CRDs, and the APIServices. */
-type Registrations = readonly [readonly ApiObject[], readonly APIService[]]
+export type Registrations = readonly [readonly ApiObject[], readonly APIService[]]
 
 /**
  * For a caller that must overlook no object. Discovery alone does not suffice: it omits a CRD that serves no
@@ -39,20 +40,19 @@ type Registrations = readonly [readonly ApiObject[], readonly APIService[]]
  * @throws ApiError, NetworkError
  */
 export async function discoverStoredResources(
-  client: ApiClient,
-  signal: AbortSignal,
+  client: ReadClient,
   cached?: () => Registrations,
 ): Promise<Discovered> {
-  const discovered = await discoverResources(client, signal)
+  const discovered = await discoverResources(client)
   const [definitions, services] = cached?.() ?? [
-    (await listAll(client.resource(customResourceDefinitions), { isMetadataOnly: true, signal })).items,
-    (await listAll(client.resource(apiServices), { signal })).items,
+    (await listAll(client.resource(customResourceDefinitions), { isMetadataOnly: true })).items,
+    (await listAll(client.resource(apiServices))).items,
   ]
   const resources = [...discovered.resources]
   const apis = new Set(discovered.versions)
   const listed = new Set([...builtIn, ...resources.map(({ group, resource }) => `${resource}.${group}`)])
   for (const name of definitions.map(keyOf).filter((each) => !listed.has(each))) {
-    const definition = await ignoreNotFound(client.resource(customResourceDefinitions).get(name, { signal }))
+    const definition = await ignoreNotFound(client.resource(customResourceDefinitions).get(name))
     if (!definition || !isConditionTrue(definition.status?.conditions, 'Established')) continue
     const { group, names, scope, versions } = definition.spec
     const version = (versions.find(({ served }) => served) ?? versions[0])?.name ?? ''

@@ -2,10 +2,10 @@
 import { setCondition } from '../../lib/api/meta/conditions.ts'
 import type { Pod } from '../../lib/api/persisted.ts'
 import type { PodCondition } from '../../lib/api/types.ts'
-import type { ControllerContext } from './controller.ts'
+import type { ControllerEnvironment } from './controller.ts'
 
 export function withDisruptionTarget(
-  context: ControllerContext,
+  context: ControllerEnvironment,
   pod: Pod,
   fields: Pick<PodCondition, 'status' | 'reason' | 'message'>,
 ): Pod {
@@ -21,6 +21,6 @@ export function withDisruptionTarget(
 }
 
 /** The `observedGeneration` for a pod's status, in the releases that have it. */
-export function trackedGeneration({ features }: ControllerContext, pod: Pod): number | undefined {
+export function trackedGeneration({ features }: ControllerEnvironment, pod: Pod): number | undefined {
   return features.gates.PodObservedGenerationTracking ? pod.metadata.generation : undefined
 }

@@ -1,5 +1,11 @@
 /** Error handling that several controllers share. */
-import { ApiError, isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../lib/api/meta/status.ts'
+import {
+  ApiError,
+  isAlreadyExists,
+  isConflict,
+  isNamespaceTerminating,
+  isNotFound,
+} from '../../lib/api/meta/status.ts'
 
 /**
  * Throws `error` unless it is undefined. For callers that finish all work before reporting the first error.
@@ -14,6 +20,20 @@ export async function ignoreNotFound<T>(work: Promise<T>): Promise<T | undefined
     return await work
   } catch (error) {
     if (isNotFound(error)) return undefined
+    throw error
+  }
+}
+
+/**
+ * Returns false if the object has changed or gone since it was read. That is no failure, because the change
+ * queues the key again.
+ */
+export async function unlessChanged(write: Promise<unknown>): Promise<boolean> {
+  try {
+    await write
+    return true
+  } catch (error) {
+    if (isNotFound(error) || isConflict(error)) return false
     throw error
   }
 }

@@ -1,24 +1,30 @@
 /**
- * Creates and deletes pods with expectations, for the ReplicaSet, Job, DaemonSet and StatefulSet controllers.
+ * Creates and deletes the pods of ReplicaSets, Jobs and DaemonSets.
+ *
+ * Kubernetes counts the writes that it expects to see in its cache. Here a confirmed cache has all writes that
+ * were acknowledged, so only a creation whose response was lost must be remembered.
  * Source: Kubernetes pkg/controller/controller_utils.go (RealPodControl).
  */
 import type { Resource } from '../../lib/api/kind.ts'
 import { pods as podResource } from '../../lib/api/core/pod.ts'
 import { generateName } from '../../lib/api/meta/names.ts'
 import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
-import { ApiError, isAlreadyExists, isNamespaceTerminating, isNotFound } from '../../lib/api/meta/status.ts'
+import { ApiError, isAlreadyExists, isNamespaceTerminating } from '../../lib/api/meta/status.ts'
 import type { Persisted, Pod, Unsaved } from '../../lib/api/persisted.ts'
 import type { PodTemplateSpec } from '../../lib/api/types.ts'
-import type { ApiClient, ApiObject, EventRecorder } from '../../lib/client/index.ts'
-import { defined, messageOf } from '../../lib/platform/assert.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
-import type { Random } from '../../lib/platform/random.ts'
-import type { Expectations } from './expectations.ts'
+import type { ConfirmedContext, ControllerContext } from './controller.ts'
+import { unlessChanged } from './errors.ts'
 import { inBatches, slowStart } from './slow-start.ts'
 
 /** The maximum number of pods created or deleted per reconcile (upstream's BurstReplicas). */
 export const podBurstMax = 500
+
+/** After this long, a creation with a lost response is assumed to have failed. */
+export const uncertainGraceMs = 5000
 
 /** Builds a pod from a template, with `generateName` and a controller reference to `owner`. */
 export function podFromTemplate<O extends ApiObject>(
@@ -56,46 +62,51 @@ export function untilAvailableMs(
   return waitMs > 0 && status.ready !== status.available ? waitMs : undefined
 }
 
-export interface PodControl {
-  readonly client: ApiClient
-  readonly recorder: EventRecorder
-  readonly expectations: Expectations
-  readonly random: Random
+/** By name, the monotonic time until which a pod with a lost response may still appear. */
+const uncertainPods = (): Map<string, number> => new Map()
+
+/** How long the owner must still wait for a pod that it may have created. Undefined if it may act. */
+export function uncertainWaitMs(context: ControllerContext, owner: ApiObject): number | undefined {
+  const uncertain = context.memory(uncertainPods)
+  const nowMs = context.platform.clock.monotonicMs()
+  for (const [name, untilMs] of uncertain) {
+    sometimes('controllers: a creation with a lost response is given up', untilMs <= nowMs)
+    if (untilMs <= nowMs || context.read(podResource).get(owner.metadata.namespace, name))
+      uncertain.delete(name)
+  }
+  return uncertain.size > 0 ? Math.min(...uncertain.values()) - nowMs : undefined
 }
 
-export interface CreatePodsOptions {
+export interface PodOwner {
   readonly owner: Persisted<ApiObject>
-  readonly pods: readonly Unsaved<Pod>[]
-  readonly signal: AbortSignal
+  /** The source of its Events. */
+  readonly component: string
 }
 
-/** Creates pods in slow-start batches. Returns the first error, after adjusting the expectations. */
-export async function createPods(control: PodControl, options: CreatePodsOptions): Promise<unknown> {
-  const { client, recorder, expectations, random } = control
-  const { owner, pods, signal } = options
-  const ownerUid = owner.metadata.uid
-  if (pods.length === 0) return undefined
-  expectations.expectCreations(ownerUid, pods.length)
-  const resource = client.resource(podResource, owner.metadata.namespace)
-  const result = await slowStart(pods.length, async (index) => {
-    const pod = pods[index]
-    if (!pod) return
+/** Creates pods in slow-start batches. Returns the first error. */
+export async function createPods(
+  context: ConfirmedContext,
+  { owner, component }: PodOwner,
+  pods: readonly Unsaved<Pod>[],
+): Promise<unknown> {
+  const { random, clock } = context.platform
+  const recorder = context.recorder(component)
+  const resource = context.client.resource(podResource, owner.metadata.namespace)
+  const errors = await slowStart(pods, async (pod) => {
     const name = pod.metadata.name ?? generateName(pod.metadata.generateName ?? '', random)
     try {
-      await createNamed(() => resource.create({ ...pod, metadata: { ...pod.metadata, name } }, { signal }))
+      await createNamed(() => resource.create({ ...pod, metadata: { ...pod.metadata, name } }))
       recorder.event(owner, 'Normal', 'SuccessfulCreate', `Created pod: ${name}`)
     } catch (error) {
       sometimes('controllers: the response to a pod creation is lost', isUncertain(error))
-      if (isUncertain(error)) expectations.creationUncertain(ownerUid)
-      else expectations.creationFailed(ownerUid)
+      if (isUncertain(error)) context.memory(uncertainPods).set(name, clock.monotonicMs() + uncertainGraceMs)
       if (!isNamespaceTerminating(error) && !isAlreadyExists(error)) {
         recorder.event(owner, 'Warning', 'FailedCreate', `Error creating: ${messageOf(error)}`)
       }
       throw error
     }
   })
-  for (let index = 0; index < result.skipped; index += 1) expectations.creationFailed(ownerUid)
-  return result.errors.find((error) => !isNamespaceTerminating(error))
+  return errors.find((error) => !isNamespaceTerminating(error))
 }
 
 /**
@@ -113,31 +124,18 @@ async function createNamed(create: () => Promise<unknown>): Promise<void> {
   }
 }
 
-export interface DeletePodsOptions {
-  readonly owner: Persisted<ApiObject>
-  readonly pods: readonly Pod[]
-  readonly signal: AbortSignal
-}
-
-/** Deletes pods with uid preconditions. Returns the first error other than NotFound. */
-export async function deletePods(control: PodControl, options: DeletePodsOptions): Promise<unknown> {
-  const { client, recorder, expectations } = control
-  const { owner, pods, signal } = options
-  const ownerUid = owner.metadata.uid
-  if (pods.length === 0) return undefined
-  expectations.expectDeletions(
-    ownerUid,
-    pods.map((pod) => pod.metadata.uid),
-  )
-  const resource = client.resource(podResource, owner.metadata.namespace)
-  const errors = await inBatches(pods.length, async (index) => {
-    const { name, uid } = defined(pods[index], 'pod', index).metadata
+/** Deletes the pods that have not changed since they were read. Returns the first error. */
+export async function deletePods(
+  context: ConfirmedContext,
+  { owner, component }: PodOwner,
+  pods: readonly Pod[],
+): Promise<unknown> {
+  const recorder = context.recorder(component)
+  const errors = await inBatches(pods, async (pod) => {
     try {
-      await resource.delete(name, { preconditions: { uid }, signal })
-      recorder.event(owner, 'Normal', 'SuccessfulDelete', `Deleted pod: ${name}`)
+      if (await unlessChanged(context.delete(podResource, pod)))
+        recorder.event(owner, 'Normal', 'SuccessfulDelete', `Deleted pod: ${pod.metadata.name}`)
     } catch (error) {
-      expectations.deletionObserved(ownerUid, uid)
-      if (isNotFound(error)) return
       recorder.event(owner, 'Warning', 'FailedDelete', `Error deleting: ${messageOf(error)}`)
       throw error
     }

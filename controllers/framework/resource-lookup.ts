@@ -7,43 +7,37 @@ import type { Resource } from '../../lib/api/kind.ts'
 import { isArray, valueAt } from '../../lib/api/meta/json.ts'
 import { parseApiVersion } from '../../lib/api/meta/owner.ts'
 import { isNotFound } from '../../lib/api/meta/status.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ReadClient } from './clients.ts'
 
 /** Undefined when the server has no such kind. @throws ApiError, NetworkError */
 export async function findResource(
-  client: ApiClient,
+  client: ReadClient,
   reference: { readonly apiVersion?: string | undefined; readonly kind: string },
-  signal: AbortSignal,
 ): Promise<Resource | undefined> {
   const { group, version } = parseApiVersion(reference.apiVersion ?? '')
   const { kind } = reference
   const known = commonKinds.find((each) => each.group === group && each.kind === kind)
   if (known || group === '') return known
-  return (await discover(client, { group, version }, signal)).find((each) => each.kind === kind)
+  return (await discover(client, { group, version })).find((each) => each.kind === kind)
 }
 
 /** Finds a non-built-in resource by its plural name, in the preferred version. */
 export async function findResourceNamed(
-  client: ApiClient,
+  client: ReadClient,
   { group, resource }: { readonly group: string; readonly resource: string },
-  signal: AbortSignal,
 ): Promise<Resource | undefined> {
   if (group === '') return undefined
-  const preferred = valueAt(await readIfThere(client, `/apis/${group}`, signal), [
-    'preferredVersion',
-    'version',
-  ])
+  const preferred = valueAt(await readIfThere(client, `/apis/${group}`), ['preferredVersion', 'version'])
   if (typeof preferred !== 'string') return undefined
-  const found = await discover(client, { group, version: preferred }, signal)
+  const found = await discover(client, { group, version: preferred })
   return found.find((each) => each.resource === resource)
 }
 
 async function discover(
-  client: ApiClient,
+  client: ReadClient,
   { group, version }: { readonly group: string; readonly version: string },
-  signal: AbortSignal,
 ): Promise<readonly Resource[]> {
-  const found = valueAt(await readIfThere(client, `/apis/${group}/${version}`, signal), ['resources'])
+  const found = valueAt(await readIfThere(client, `/apis/${group}/${version}`), ['resources'])
   return (isArray(found) ? found : []).flatMap((each) => {
     const [resource, kind] = [valueAt(each, ['name']), valueAt(each, ['kind'])]
     if (typeof resource !== 'string' || typeof kind !== 'string' || resource.includes('/')) return []
@@ -51,9 +45,9 @@ async function discover(
   })
 }
 
-async function readIfThere(client: ApiClient, path: string, signal: AbortSignal): Promise<unknown> {
+async function readIfThere(client: ReadClient, path: string): Promise<unknown> {
   try {
-    return await client.read(path, { signal })
+    return await client.read(path)
   } catch (error) {
     if (isNotFound(error)) return undefined
     throw error

@@ -9,9 +9,8 @@ import type { Resource } from '../../lib/api/kind.ts'
 import { fnv32, hashOf, safeEncode } from '../../lib/api/meta/hash.ts'
 import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { deepEqual, escapeJson } from '../../lib/api/meta/json.ts'
-import { controllerOf, apiVersionOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
+import { apiVersionOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
-import { isAlreadyExists } from '../../lib/api/meta/status.ts'
 import type {
   ControllerRevision,
   DaemonSet,
@@ -21,17 +20,15 @@ import type {
   Unsaved,
 } from '../../lib/api/persisted.ts'
 import type { PodTemplateSpec } from '../../lib/api/types.ts'
-import { type ApiClient, type ApiObject, objectKey, type WorkQueue } from '../../lib/client/index.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { adoptAndRelease, candidatesFor, compareTexts } from './adoption.ts'
-import type { ControllerContext } from './controller.ts'
-import { ignoreNotFound } from './errors.ts'
+import { adoptAndRelease, compareTexts } from './adoption.ts'
+import type { ConfirmedContext, ControllerContext } from './controller.ts'
+import { unlessChanged } from './errors.ts'
 import { templateOf, templatePatch } from './template-patch.ts'
 
 /** The label that records a pod's revision. */
 export const revisionHashLabel = 'controller-revision-hash'
-
-const requeueAfterMs = 1000
 
 export interface HistoryOptions<O extends ApiObject> {
   readonly owner: Persisted<O>
@@ -52,24 +49,49 @@ export type HistoryPlan =
   /** The owner is being deleted, so the garbage collector would delete a new revision at once. */
   | { readonly type: 'skip'; readonly revision: Named<Unsaved<ControllerRevision>> }
 
+export interface History {
+  /** The revisions that the owner controlled before this reconcile created one. */
+  readonly known: readonly ControllerRevision[]
+  /** The revision of the owner's template. */
+  readonly latest: Named<Unsaved<ControllerRevision>>
+}
+
 /**
- * Returns the owner's revisions, adopting matching orphans.
+ * Adopts the owner's revisions, and makes sure that the newest has its template. Returns undefined if the
+ * reconcile must end: it is not confirmed, or it has counted a collision of names in the owner's status.
  * @throws ApiError, NetworkError
  */
-export function ownedRevisions<O extends Unsaved<DaemonSet | StatefulSet>>(
+export async function syncHistory<O extends Unsaved<DaemonSet | StatefulSet>>(
   context: ControllerContext,
-  ownerResource: Resource<O>,
+  resource: Resource<O>,
   owner: Persisted<O>,
-): Promise<readonly ControllerRevision[]> {
-  return adoptAndRelease({
-    client: context.client,
-    owner,
-    ownerResource,
-    resource: controllerRevisions,
-    selector: labelSelectorFrom(owner.spec?.selector),
-    candidates: candidatesFor(context.informer(controllerRevisions), owner),
-    signal: context.signal,
-  })
+  emptyStatus: O['status'],
+): Promise<History | undefined> {
+  const { namespace } = owner.metadata
+  const selector = labelSelectorFrom(owner.spec?.selector)
+  const adoption = { owner, ownerResource: resource, resource: controllerRevisions, selector }
+  const known = await adoptAndRelease(context, adoption)
+  if (!known) return undefined
+  const { collisionCount } = owner.status ?? {}
+  const { features } = context
+  const template = owner.spec?.template
+  const plan = planHistory({ owner, resource, template, collisionCount, revisions: known, features })
+  if (plan.type === 'keep' || plan.type === 'skip') return { known, latest: plan.revision }
+  // An earlier owner of the same name leaves its revision until the garbage collector deletes it.
+  const holder =
+    plan.type === 'create'
+      ? context.read(controllerRevisions).get(namespace, plan.revision.metadata.name)
+      : undefined
+  sometimes('revisions: the name of a new revision is taken', holder !== undefined)
+  if (holder && isSameData(holder, plan.revision)) return { known, latest: holder }
+  const client = context.confirm()?.client
+  if (!client) return undefined
+  if (holder) {
+    const status = { ...emptyStatus, ...owner.status, collisionCount: (collisionCount ?? 0) + 1 }
+    return void (await client.resource(resource, namespace).updateStatus({ ...owner, status }))
+  }
+  const revisions = client.resource(controllerRevisions, namespace)
+  return { known, latest: await revisions[plan.type === 'create' ? 'create' : 'update'](plan.revision) }
 }
 
 /** Finds, renumbers or creates the revision for the current template. Pure. */
@@ -134,60 +156,23 @@ function newRevision<O extends ApiObject>(
 }
 
 /**
- * Applies a plan. Returns undefined on a name collision, after which the caller increments `collisionCount`.
- * @throws ApiError, NetworkError
+ * The oldest revisions that are not live, as far as there are more than `limit`. A negative limit keeps all.
+ * Pure.
  */
-export async function syncHistory(
-  client: ApiClient,
-  plan: HistoryPlan,
-  signal: AbortSignal,
-): Promise<Named<Unsaved<ControllerRevision>> | undefined> {
-  const resource = client.resource(controllerRevisions, plan.revision.metadata.namespace)
-  if (plan.type === 'keep' || plan.type === 'skip') return plan.revision
-  if (plan.type === 'renumber') return resource.update(plan.revision, { signal })
-  try {
-    return await resource.create(plan.revision, { signal })
-  } catch (error) {
-    if (!isAlreadyExists(error)) throw error
-    sometimes('revisions: the name of a new revision is taken')
-    const found = await resource.get(plan.revision.metadata.name, { signal })
-    return isSameData(found, plan.revision) ? found : undefined
-  }
+export function surplusRevisions(
+  revisions: readonly ControllerRevision[],
+  limit: number,
+  isLive: (hash: string) => boolean = () => false,
+): readonly ControllerRevision[] {
+  if (limit < 0) return []
+  const idle = sortRevisions(revisions).filter((revision) => !isLive(hashOfRevision(revision)))
+  return idle.slice(0, Math.max(revisions.length - limit, 0))
 }
 
-/** Deletes the oldest revisions beyond `limit`, except the live ones. A negative limit keeps all. */
-export async function cleanHistory(
-  client: ApiClient,
-  options: {
-    readonly revisions: readonly ControllerRevision[]
-    readonly limit: number
-    readonly isLive: (hash: string) => boolean
-    readonly signal: AbortSignal
-  },
+/** @throws ApiError, NetworkError */
+export async function deleteRevisions(
+  context: ConfirmedContext,
+  revisions: readonly ControllerRevision[],
 ): Promise<void> {
-  if (options.limit < 0) return
-  const idle = sortRevisions(options.revisions).filter(
-    (revision) => !options.isLive(hashOfRevision(revision)),
-  )
-  for (const { metadata } of idle.slice(0, Math.max(options.revisions.length - options.limit, 0))) {
-    const preconditions = { uid: metadata.uid }
-    const resource = client.resource(controllerRevisions, metadata.namespace)
-    await ignoreNotFound(resource.delete(metadata.name, { preconditions, signal: options.signal }))
-  }
-}
-
-/**
- * A delayed write of a former leader can add or renumber a revision. And an owner that replaces one of the
- * same name finds its revision's name taken until the garbage collector deletes that revision. It must then
- * create its own. The delay slows a fight with the collector while the cache still shows a deleted owner.
- */
-export function requeueOnRevisionChange(context: ControllerContext, kind: string, queue: WorkQueue): void {
-  const requeue = (revision: ControllerRevision): void => {
-    const owner = controllerOf(revision)
-    if (owner?.kind === kind)
-      queue.addAfter(objectKey(revision.metadata.namespace, owner.name), requeueAfterMs)
-  }
-  context
-    .informer(controllerRevisions)
-    .onChange({ add: requeue, update: (old, next) => [old, next].forEach(requeue), delete: requeue })
+  for (const revision of revisions) await unlessChanged(context.delete(controllerRevisions, revision))
 }

@@ -1,24 +1,19 @@
 import t from 'tap'
 import { concurrencyMax, inBatches, slowStart } from './slow-start.ts'
 
+const upTo = (count: number) => Array.from({ length: count }, (_, index) => index)
+
 t.test('batches double and nothing follows a batch with a failure', async (t) => {
   const called: number[] = []
-  const all = await slowStart(10, (index) => {
+  const failingAt = (failing: number) => async (index: number) => {
     called.push(index)
-    return Promise.resolve()
-  })
-  t.same(all, { succeeded: 10, skipped: 0, errors: [] })
-  t.equal(called.length, 10)
-  const failed = await slowStart(100, (index) =>
-    index === 2 ? Promise.reject(new Error('quota')) : Promise.resolve(),
-  )
-  t.match(failed, { succeeded: 2, skipped: 97 })
-  t.equal(failed.errors.length, 1)
-  t.same(await slowStart(0, () => Promise.reject(new Error('never'))), {
-    succeeded: 0,
-    skipped: 0,
-    errors: [],
-  })
+    if (index === failing) throw new Error('quota')
+  }
+  t.same(await slowStart(upTo(10), failingAt(-1)), [])
+  t.same(called.splice(0), upTo(10))
+  t.match(await slowStart(upTo(100), failingAt(3)), [{ message: 'quota' }])
+  t.same(called.splice(0), upTo(7))
+  t.same(await slowStart([], failingAt(0)), [])
 })
 
 t.test('concurrency is limited', async (t) => {
@@ -30,7 +25,7 @@ t.test('concurrency is limited', async (t) => {
     await Promise.resolve()
     running -= 1
   }
-  await slowStart(500, call)
-  await inBatches(500, call)
+  await slowStart(upTo(500), call)
+  await inBatches(upTo(500), call)
   t.equal(most, concurrencyMax)
 })

@@ -13,8 +13,9 @@ import { parseApiVersion } from '../../lib/api/meta/owner.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import { type ApiObject, coalesceReads, type ReflectorTarget, runReflector } from '../../lib/client/index.ts'
 import { withAnySignal } from '../../lib/platform/async/signals.ts'
-import type { ControllerContext } from '../framework/controller.ts'
-import { discoverStoredResources } from '../framework/discovered-resources.ts'
+import type { ControllerContext, ControllerEnvironment } from '../framework/controller.ts'
+import { discoverStoredResources, type Registrations } from '../framework/discovered-resources.ts'
+import { nothing } from '../framework/reads.ts'
 import type { Identity } from './graph.ts'
 import { isCollectable } from './live-reads.ts'
 
@@ -33,7 +34,8 @@ export interface ObjectSink {
 }
 
 export class FoundKinds {
-  readonly #context: ControllerContext
+  readonly #context: ControllerEnvironment
+  #registrations: Registrations = [[], []]
   readonly #sink: ObjectSink
   /** By group and kind. */
   readonly #known = new Map<string, Resource>()
@@ -45,12 +47,20 @@ export class FoundKinds {
   /** The kinds without a first list, and the unavailable APIs, each with the end of the wait for it. */
   readonly #unsynced = new Map<string, number>()
   readonly #waitingForSync = new Set<string>()
-  /** Syncs the watches with a discovery that begins after the call. @throws ApiError, NetworkError */
-  readonly refresh: () => Promise<void> = coalesceReads<void, void>(() => this.#refresh())
+  readonly #sharedRefresh = coalesceReads<void, void>(() => this.#refresh())
 
-  constructor(context: ControllerContext, sink: ObjectSink) {
+  constructor(context: ControllerEnvironment, sink: ObjectSink) {
     this.#context = context
     this.#sink = sink
+  }
+
+  /** Syncs the watches with a discovery that begins after the call. @throws ApiError, NetworkError */
+  refresh(context: ControllerContext): Promise<void> {
+    this.#registrations = [
+      context.read(customResourceDefinitions, { isMetadataOnly: true }).only(nothing).list(),
+      context.read(apiServices).only(nothing).list(),
+    ]
+    return this.#sharedRefresh()
   }
 
   /** Resolves an identity's resource. If it is unknown, `uid` is requeued once it is discovered. */
@@ -78,6 +88,13 @@ export class FoundKinds {
     return { name, leftMs }
   }
 
+  /** The kinds that are being watched, and have been listed. */
+  listed(): readonly Resource[] {
+    return [...this.#watches.keys()].flatMap((name) =>
+      this.#unsynced.has(name) ? [] : (this.#known.get(name) ?? []),
+    )
+  }
+
   get areAllListed(): boolean {
     return this.#unsynced.size === 0
   }
@@ -94,12 +111,11 @@ export class FoundKinds {
   }
 
   async #refresh(): Promise<void> {
-    const { client, signal, informer } = this.#context
     const askedCount = this.#unreported.length
-    const { resources, versions, unknown } = await discoverStoredResources(client, signal, () => [
-      informer(customResourceDefinitions, { isMetadataOnly: true }).list(),
-      informer(apiServices).list(),
-    ])
+    const { resources, versions, unknown } = await discoverStoredResources(
+      this.#context.client,
+      () => this.#registrations,
+    )
     const hasNewVersion = [...versions].some((version) => !this.#versions.has(version))
     for (const version of versions) this.#versions.add(version)
     const served = new Map(resources.filter(isCollectable).map((resource) => [nameOf(resource), resource]))

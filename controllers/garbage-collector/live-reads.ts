@@ -5,10 +5,10 @@ import { commonKinds, findKind } from '../../lib/api/catalog.ts'
 import type { Kind, KubeObject, Resource } from '../../lib/api/kind.ts'
 import { ApiError, isNotFound, serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
-import { type ApiClient, listAll } from '../../lib/client/index.ts'
+import { listAll } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReadClient } from '../framework/clients.ts'
 import { discoverStoredResources } from '../framework/discovered-resources.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { inBatches } from '../framework/slow-start.ts'
@@ -16,19 +16,18 @@ import { type Identity, identityOf } from './graph.ts'
 
 /** Reads the live object; undefined if it was deleted or recreated with another uid. */
 export async function readLive(
-  client: ApiClient,
+  client: ReadClient,
   kind: Resource,
   identity: Identity,
-  signal: AbortSignal,
 ): Promise<Persisted<KubeObject> | undefined> {
   const namespace = kind.namespaced ? identity.namespace : undefined
   try {
-    const live = await client.resource(kind, namespace).get(identity.name, { signal })
+    const live = await client.resource(kind, namespace).get(identity.name)
     sometimes('garbage collector: a name belongs to a successor', live.metadata.uid !== identity.uid)
     return live.metadata.uid === identity.uid ? live : undefined
   } catch (error) {
     if (!isNotFound(error)) throw error
-    if (isObjectNotFound(error) || (await isKindRemoved(client, kind, signal))) return undefined
+    if (isObjectNotFound(error) || (await isKindRemoved(client, kind))) return undefined
     throw error
   }
 }
@@ -38,17 +37,11 @@ export function isObjectNotFound(error: unknown): boolean {
   return error instanceof ApiError && isNotFound(error) && Boolean(error.status.details?.name)
 }
 
-async function isKindRemoved(
-  client: ApiClient,
-  { group, version, resource }: Resource,
-  signal: AbortSignal,
-): Promise<boolean> {
+async function isKindRemoved(client: ReadClient, { group, version, resource }: Resource): Promise<boolean> {
   if (findKind(group, version, resource)) return false
-  if (
-    await ignoreNotFound(client.resource(customResourceDefinitions).get(`${resource}.${group}`, { signal }))
-  )
+  if (await ignoreNotFound(client.resource(customResourceDefinitions).get(`${resource}.${group}`)))
     return false
-  const { items } = await listAll(client.resource(apiServices), { signal })
+  const { items } = await listAll(client.resource(apiServices))
   return !items.some(({ spec }) => spec?.service && spec.group === group)
 }
 
@@ -69,20 +62,18 @@ export interface Dependents {
  * @throws ApiError or NetworkError if discovery or the list of a common kind fails
  */
 export async function listDependents(
-  { client, signal }: Pick<ControllerContext, 'client' | 'signal'>,
+  client: ReadClient,
   namespace: string | undefined,
   common: readonly Resource[] = collectedKinds(commonKinds),
 ): Promise<Dependents> {
-  const { resources, unknown } = await discoverStoredResources(client, signal)
+  const { resources, unknown } = await discoverStoredResources(client)
   const kinds: readonly Resource[] = [...common, ...resources.filter(isCollectable)].filter(
     ({ namespaced }) => namespaced || namespace === undefined,
   )
   const byOwner = new Map<string, Dependent[]>()
   const unreadable = [...unknown]
-  const errors = await inBatches(kinds.length, async (index) => {
-    const kind = kinds[index]
-    if (!kind) return
-    const { items } = await listAll(client.resource(kind, namespace), { isMetadataOnly: true, signal }).catch(
+  const errors = await inBatches(kinds, async (kind) => {
+    const { items } = await listAll(client.resource(kind, namespace), { isMetadataOnly: true }).catch(
       (error: unknown) => {
         const name = [kind.resource, kind.group].filter(Boolean).join('.')
         if (common.includes(kind)) throw serviceUnavailable(`cannot list ${name}: ${messageOf(error)}`)
@@ -99,6 +90,26 @@ export async function listDependents(
   })
   if (errors.length > 0) throw errors[0]
   return { byOwner, unreadable }
+}
+
+/** Whether an object of these kinds blocks the owner's foreground deletion. An unreadable kind has none. */
+export async function hasBlockingDependent(
+  client: ReadClient,
+  { uid, namespace }: Identity,
+  kinds: readonly Resource[],
+): Promise<boolean> {
+  let isBlocked = false
+  const blocks = ({ metadata }: KubeObject): boolean =>
+    metadata.uid !== uid &&
+    (metadata.ownerReferences ?? []).some((owner) => owner.uid === uid && owner.blockOwnerDeletion)
+  await inBatches(
+    kinds.filter(({ namespaced }) => namespaced || namespace === undefined),
+    async (kind) => {
+      const { items } = await listAll(client.resource(kind, namespace), { isMetadataOnly: true })
+      if (items.some(blocks)) isBlocked = true
+    },
+  )
+  return isBlocked
 }
 
 export function isCommon({ group, resource }: Resource): boolean {

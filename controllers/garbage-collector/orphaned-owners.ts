@@ -10,9 +10,10 @@ import { configMaps } from '../../lib/api/core/config-map.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { ConfigMap, Pod } from '../../lib/api/persisted.ts'
-import { coalesceReads } from '../../lib/client/index.ts'
+import { coalesceReads, listAll } from '../../lib/client/index.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReadClient } from '../framework/clients.ts'
+import type { ConfirmedContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 
 const metadata = { namespace: 'kube-system', name: 'skedia-orphaned-owners' }
@@ -20,16 +21,15 @@ export const orphanedOwnersKey: string = `${metadata.namespace}/${metadata.name}
 
 /** Every method sends requests. @throws ApiError, NetworkError */
 export class OrphanedOwners {
-  readonly #context: ControllerContext
+  readonly #client: ReadClient
   /** Concurrent writes would conflict with each other. */
   readonly #writer = new Semaphore(1)
-  readonly #read = coalesceReads<void, ConfigMap | undefined>(() => {
-    const { client, signal } = this.#context
-    return ignoreNotFound(client.resource(configMaps, metadata.namespace).get(metadata.name, { signal }))
-  })
+  readonly #read = coalesceReads<void, ConfigMap | undefined>(() =>
+    ignoreNotFound(this.#client.resource(configMaps, metadata.namespace).get(metadata.name)),
+  )
 
-  constructor(context: ControllerContext) {
-    this.#context = context
+  constructor(client: ReadClient) {
+    this.#client = client
   }
 
   async list(): Promise<readonly string[]> {
@@ -37,34 +37,30 @@ export class OrphanedOwners {
   }
 
   /** Refuses during an upgrade, while a controller-manager that ignores the record could take over. */
-  async add(uid: string, unreadable: readonly string[]): Promise<void> {
-    const older = this.#context.informer(pods).list(metadata.namespace).find(ignoresRecord)
+  async add(context: ConfirmedContext, uid: string, unreadable: readonly string[]): Promise<void> {
+    const older = (await listAll(this.#client.resource(pods, metadata.namespace))).items.find(ignoresRecord)
     if (older)
       throw serviceUnavailable(
         `cannot list ${unreadable.join(', ')}, and ${older.metadata.name} has not been upgraded yet`,
       )
-    await this.#change((uids) => [...uids, uid])
+    await this.#change(context, (uids) => [...uids, uid])
   }
 
-  remove(done: ReadonlySet<string>): Promise<void> {
-    return this.#change((uids) => uids.filter((uid) => !done.has(uid)))
+  remove(context: ConfirmedContext, done: ReadonlySet<string>): Promise<void> {
+    return this.#change(context, (uids) => uids.filter((uid) => !done.has(uid)))
   }
 
-  #change(edit: (uids: readonly string[]) => readonly string[]): Promise<void> {
-    const { client, signal } = this.#context
-    const maps = client.resource(configMaps, metadata.namespace)
+  #change(context: ConfirmedContext, edit: (uids: readonly string[]) => readonly string[]): Promise<void> {
+    const maps = context.client.resource(configMaps, metadata.namespace)
     return this.#writer.run(async () => {
       const stored = await this.#read()
       const uids = edit(Object.keys(stored?.data ?? {}))
       const data = Object.fromEntries(uids.map((uid) => [uid, '']))
       if (uids.length > 0) {
-        if (stored) await maps.update({ ...stored, data }, { signal })
-        else await maps.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata, data }, { signal })
-      } else if (stored) {
-        const { uid, resourceVersion } = stored.metadata
-        await maps.delete(metadata.name, { preconditions: { uid, resourceVersion }, signal })
-      }
-    }, signal)
+        if (stored) await maps.update({ ...stored, data })
+        else await maps.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata, data })
+      } else if (stored) await context.delete(configMaps, stored)
+    }, context.signal)
   }
 }
 

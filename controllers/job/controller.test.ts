@@ -4,7 +4,6 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { ApiError, invalid } from '../../lib/api/meta/status.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { podOf } from '../testing/objects.ts'
-import { showsRelease } from './controller.ts'
 
 void t.test(
   'the tracking finalizer is removed from an orphaned pod every time that it is added',
@@ -37,17 +36,6 @@ void t.test('the removal of a finalizer is repeated after an admission policy ha
   api.intercept = () => undefined
   await world.run(20_000)
   t.same(api.get(pods, 'default', 'a')?.metadata.finalizers ?? [], [])
-})
-
-void t.test('a pod that its release has deleted is not counted again while the cache has it', async (t) => {
-  const pod = podOf({ name: 'a' })
-  const at = (resourceVersion: string, finalizers: readonly string[]) => ({
-    ...pod,
-    metadata: { ...pod.metadata, resourceVersion, finalizers },
-  })
-  t.notOk(showsRelease(at('7', ['batch.kubernetes.io/job-tracking']), 7))
-  t.ok(showsRelease(at('8', ['batch.kubernetes.io/job-tracking']), 7))
-  t.ok(showsRelease(at('7', []), 7))
 })
 
 void t.test('a Job does not wait for a pod that its predecessor of the same name has created', async (t) => {

@@ -7,236 +7,115 @@ import { jobs } from '../../lib/api/batch/job.ts'
 import { pods as podResource } from '../../lib/api/core/pod.ts'
 import { controllerOf } from '../../lib/api/meta/owner.ts'
 import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
-import { failedValidation, isNotFound } from '../../lib/api/meta/status.ts'
 import type { Job, Pod } from '../../lib/api/persisted.ts'
-import { keyOf, splitKey, type WorkQueue } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { addOwnerIndexes, adoptAndRelease, candidatesFor } from '../framework/adoption.ts'
-import {
-  afterCacheMiss,
-  type Controller,
-  type ControllerContext,
-  type ReconcileResult,
+import { addOwnerIndexes, adoptAndRelease } from '../framework/adoption.ts'
+import type {
+  ConfirmedContext,
+  Controller,
+  ControllerContext,
+  ReconcileResult,
 } from '../framework/controller.ts'
-import { refusalOf, throwIfFailed } from '../framework/errors.ts'
-import { Expectations } from '../framework/expectations.ts'
-import { handleOwned, ownerKeyIn } from '../framework/owned.ts'
-import { createPods, deletePods } from '../framework/pod-control.ts'
+import { refusalOf, throwIfFailed, unlessChanged } from '../framework/errors.ts'
+import { createPods, deletePods, uncertainWaitMs } from '../framework/pod-control.ts'
+import { existence } from '../framework/reads.ts'
 import { isSameStatus } from '../framework/status.ts'
 import type { ObservedJob } from './facts.ts'
 import { isTracked, newJobPod, trackingFinalizer } from './job-pods.ts'
 import { isFinished, type JobPlan, planJob, recentFailuresMs } from './plan.ts'
 
-interface JobState {
-  readonly context: ControllerContext
-  readonly expectations: Expectations
-  /** By pod uid, the resourceVersion at which the finalizer was removed. Kept until the cache catches up. */
-  readonly released: Map<string, number>
-  /** By Job uid; see `ObservedJob`. */
-  readonly failuresMs: Map<string, ReadonlyMap<string, number>>
-}
+const component = 'job-controller'
 
 export const jobController: Controller = {
-  name: 'job-controller',
-  start: (context) => {
-    const all = context.informer(jobs)
-    const pods = context.informer(podResource)
-    addOwnerIndexes(pods)
-    const state: JobState = {
-      context,
-      expectations: new Expectations(context.platform.clock),
-      released: new Map(),
-      failuresMs: new Map(),
-    }
-    const queue = context.reconciler('job', { reconcile: (key, signal) => reconcile(state, key, signal) })
-    const orphans = context.reconciler('job-orphan-pods', {
-      reconcile: (key, signal) => releaseOrphan(state, key, signal),
+  name: component,
+  start: (setup) => {
+    addOwnerIndexes(setup.watch(podResource))
+    setup.reconcileEach(jobs, {
+      name: 'job',
+      when: ({ spec }) => spec?.managedBy === undefined || spec.managedBy === 'kubernetes.io/job-controller',
+      reconcile,
     })
-    all.onChange({
-      add: (job) => queue.add(keyOf(job)),
-      update: (_, job) => queue.add(keyOf(job)),
-      delete: (job) => {
-        state.failuresMs.delete(job.metadata.uid)
-        queue.cancelDelay(keyOf(job))
-        queue.add(keyOf(job))
-        for (const pod of candidatesFor(pods, job)) if (isTracked(pod)) orphans.add(keyOf(pod))
-      },
+    setup.reconcileEach(podResource, {
+      name: 'job-orphan-pods',
+      when: (pod) => isTracked(pod) && (controllerOf(pod)?.kind ?? 'Job') === 'Job',
+      reconcile: releaseIfOrphaned,
     })
-    watchReleases(state)
-    handleOwned({
-      owners: all,
-      kind: 'Job',
-      selectorOf,
-      owned: pods,
-      queue,
-      expectations: state.expectations,
-    })
-    const ownerKey = ownerKeyIn(all, 'Job')
-    watchOrphans(context, orphans, ownerKey)
   },
 }
 
-function selectorOf(job: Job) {
-  return labelSelectorFrom(job.spec?.selector)
+/** Removes the finalizer from a pod whose Job is gone, which could otherwise never be deleted. */
+async function releaseIfOrphaned(context: ControllerContext, pod: Pod): Promise<void> {
+  const owner = controllerOf(pod)
+  const job = owner && context.read(jobs).only(existence).get(pod.metadata.namespace, owner.name)
+  if (job && job.metadata.uid === owner?.uid) return
+  const confirmed = context.confirm()
+  sometimes('job: a pod has outlived its Job', Boolean(confirmed && owner))
+  if (confirmed) await release(confirmed, pod)
 }
 
-/** Forgets a finalizer removal once the cache has caught up. */
-function settleRelease({ released }: JobState, pod: Pod): void {
-  if (showsRelease(pod, released.get(pod.metadata.uid) ?? Infinity)) released.delete(pod.metadata.uid)
-}
+/** See `ObservedJob.failuresMs`. */
+const noFailures = (): { failuresMs: ReadonlyMap<string, number> } => ({ failuresMs: new Map() })
 
-/**
- * A removal that deletes the pod responds with its last stored version, which still has the finalizer. In a
- * later version, an adoption may have added the finalizer again.
- */
-export function showsRelease(cached: Pod, responseVersion: number): boolean {
-  const version = Number(cached.metadata.resourceVersion)
-  return isTracked(cached) ? version > responseVersion : version >= responseVersion
-}
-
-function watchReleases(state: JobState): void {
-  const { context, released } = state
-  context.informer(podResource).onChange({
-    add: (pod) => settleRelease(state, pod),
-    update: (_, pod) => settleRelease(state, pod),
-    delete: (pod) => released.delete(pod.metadata.uid),
-  })
-}
-
-/** Removes the finalizer from pods whose Job is gone, which could otherwise never be deleted. */
-function watchOrphans(
-  context: ControllerContext,
-  orphans: WorkQueue,
-  ownerKey: (pod: Pod) => string | undefined,
-): void {
-  const enqueue = (pod: Pod) => {
-    if (!isTracked(pod) || ownerKey(pod) !== undefined) return
-    const controller = controllerOf(pod)
-    if (controller === undefined || controller.kind === 'Job') orphans.add(keyOf(pod))
-  }
-  context.informer(podResource).onChange({ add: enqueue, update: (_, pod) => enqueue(pod) })
-}
-
-async function releaseOrphan(
-  state: JobState,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | void> {
-  const { context } = state
-  const { namespace, name } = splitKey(key)
-  const pod = context.informer(podResource).get(namespace, name)
-  if (!pod || !isTracked(pod)) return
-  const controller = controllerOf(pod)
-  if (controller) {
-    const job = await context.client
-      .resource(jobs, namespace)
-      .get(controller.name, { signal })
-      .catch((error: unknown) => {
-        if (isNotFound(error)) return undefined
-        throw error
-      })
-    sometimes('job: a pod has outlived its Job', job?.metadata.uid !== controller.uid)
-    const isCached = context.informer(jobs).get(namespace, controller.name)?.metadata.uid === controller.uid
-    if (job?.metadata.uid === controller.uid) return isCached ? undefined : afterCacheMiss
-  }
-  await release(state, pod, signal)
-}
-
-async function reconcile(
-  state: JobState,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const { context, expectations, released } = state
-  const { namespace, name } = splitKey(key)
-  const job = context.informer(jobs).get(namespace, name)
-  if (!job) return undefined
-  if (job.spec?.managedBy !== undefined && job.spec.managedBy !== 'kubernetes.io/job-controller')
-    return undefined
-  const mayAct = expectations.isSatisfied(job.metadata.uid)
-  const candidates = candidatesFor(context.informer(podResource), job)
-  // Read together with the pods: during the await, the cache can catch up and `released` forget a pod.
-  const releasedUids = new Set(
-    candidates.map(({ metadata }) => metadata.uid).filter((uid) => released.has(uid)),
-  )
-  const pods = await adoptAndRelease({
-    client: context.client,
+async function reconcile(context: ControllerContext, job: Job): Promise<ReconcileResult | void> {
+  const pods = await adoptAndRelease(context, {
     owner: job,
     ownerResource: jobs,
     resource: podResource,
-    selector: selectorOf(job),
-    candidates: isFinished(job) ? candidates.filter((pod) => controllerOf(pod) !== undefined) : candidates,
+    selector: labelSelectorFrom(job.spec?.selector),
+    isCandidate: (pod) => !isFinished(job) || controllerOf(pod) !== undefined,
     adoptMetadata: (pod) => ({ finalizers: [...(pod.metadata.finalizers ?? []), trackingFinalizer] }),
-    signal,
   })
+  if (!pods) return
+  const memory = context.memory(noFailures)
+  const waitMs = uncertainWaitMs(context, job)
   const observed: ObservedJob = {
     job,
     pods,
-    mayAct: mayAct && job.metadata.deletionTimestamp === undefined,
-    isReleased: (uid) => releasedUids.has(uid),
-    failuresMs: state.failuresMs.get(job.metadata.uid) ?? new Map(),
+    mayAct: waitMs === undefined && job.metadata.deletionTimestamp === undefined,
+    failuresMs: memory.failuresMs,
     resetsStartTime: context.features.gates.MutableSchedulingDirectivesForSuspendedJobs,
     nowMs: context.nowMs(),
   }
   const plan = planJob(observed)
-  if (context.informer(jobs).get(namespace, name))
-    state.failuresMs.set(job.metadata.uid, recentFailuresMs(observed))
-  await execute(state, { job, plan, signal })
-  return { requeueAfterMs: plan.requeueAfterMs ?? expectations.retryAfterMs(job.metadata.uid) }
+  memory.failuresMs = recentFailuresMs(observed)
+  const writeCount = plan.release.length + plan.discard.length + plan.end.length + plan.create.length
+  // The status needs confirmation too, because its counts and conditions can never be taken back.
+  const confirmed = writeCount > 0 || !isSameStatus(plan.status, job.status) ? context.confirm() : undefined
+  if (confirmed) await execute(confirmed, job, plan)
+  return { requeueAfterMs: waitMs ?? plan.requeueAfterMs }
 }
 
-async function execute(
-  state: JobState,
-  { job, plan, signal }: { job: Job; plan: JobPlan; signal: AbortSignal },
-): Promise<void> {
-  const { context, expectations } = state
-  const recorder = context.recorder('job-controller')
-  const refusal = await refusalOf(count(state, job, plan, signal))
-  for (const pod of plan.discard) await release(state, pod, signal)
-  const control = { client: context.client, recorder, expectations, random: context.platform.random }
-  const gone = [...plan.discard, ...plan.end]
-  const deleteError = await deletePods(control, { owner: job, pods: gone, signal })
+async function execute(context: ConfirmedContext, job: Job, plan: JobPlan): Promise<void> {
+  const refusal = await refusalOf(writeStatus(context, job, plan))
+  // The removal of its finalizer gives a pod a new version, which its deletion must name.
+  const released = new Map<Pod, Pod | undefined>()
+  for (const pod of [...(refusal ? [] : plan.release), ...plan.discard])
+    if (!released.has(pod)) released.set(pod, await release(context, pod))
+  const gone = [...plan.discard, ...plan.end].flatMap((pod) =>
+    released.has(pod) ? (released.get(pod) ?? []) : pod,
+  )
+  const owner = { owner: job, component }
+  const deleteError = await deletePods(context, owner, gone)
   const pods = plan.create.map(({ index, annotations }) => newJobPod(job, index, annotations))
-  throwIfFailed(deleteError ?? (await createPods(control, { owner: job, pods, signal })) ?? refusal)
+  throwIfFailed(deleteError ?? (await createPods(context, owner, pods)) ?? refusal)
 }
 
-/** Writes the status, and then lets go of the pods that it accounts for. */
-async function count(
-  state: JobState,
-  job: Job,
-  { status, event, release: counted }: JobPlan,
-  signal: AbortSignal,
-): Promise<void> {
-  const { context } = state
-  const recorder = context.recorder('job-controller')
+async function writeStatus(context: ConfirmedContext, job: Job, { status, event }: JobPlan): Promise<void> {
+  const recorder = context.recorder(component)
   if (!isSameStatus(status, job.status))
-    await context.client.resource(jobs, job.metadata.namespace).updateStatus({ ...job, status }, { signal })
+    await context.client.resource(jobs, job.metadata.namespace).updateStatus({ ...job, status })
   if (event?.reason === 'Completed' && (status.succeeded ?? 0) > (job.spec?.completions ?? Infinity)) {
     const message = 'Too many succeeded pods running after completion count reached'
     recorder.event(job, 'Warning', 'TooManySucceededPods', message)
   }
   if (event) recorder.event(job, event.type, event.reason, event.message)
-  for (const pod of counted) await release(state, pod, signal)
 }
 
-/** Removes the tracking finalizer. A missing pod is not an error. */
-async function release(state: JobState, pod: Pod, signal: AbortSignal): Promise<void> {
-  const { name, namespace, uid } = pod.metadata
-  if (!isTracked(pod) || state.released.has(uid)) return
-  const patch = {
-    metadata: { uid, '$deleteFromPrimitiveList/finalizers': [trackingFinalizer] },
-  }
-  try {
-    const { metadata } = await state.context.client
-      .resource(podResource, namespace)
-      .patch(name, patch, { type: 'strategic', signal })
-    // The watch event may have arrived before the response.
-    const cached = state.context.informer(podResource).get(namespace, name)
-    if (cached?.metadata.uid !== uid) return
-    sometimes('job: a finalizer is removed before the cache shows it')
-    state.released.set(uid, Number(metadata.resourceVersion))
-    settleRelease(state, cached)
-  } catch (error) {
-    if (!isNotFound(error) && !failedValidation(error)) throw error
-  }
+/** Removes the tracking finalizer, and returns the new version. Undefined if the pod has changed or gone. */
+async function release(context: ConfirmedContext, pod: Pod): Promise<Pod | undefined> {
+  const { name, namespace, resourceVersion } = pod.metadata
+  if (!isTracked(pod)) return pod
+  const patch = { metadata: { resourceVersion, '$deleteFromPrimitiveList/finalizers': [trackingFinalizer] } }
+  const written = context.client.resource(podResource, namespace).patch(name, patch, { type: 'strategic' })
+  return (await unlessChanged(written)) ? written : undefined
 }

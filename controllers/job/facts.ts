@@ -21,10 +21,8 @@ export interface ObservedJob {
   readonly job: Job
   /** All pods that it controls, including finished ones, sorted by name. */
   readonly pods: readonly Pod[]
-  /** False while expectations are unsatisfied. Pods are then counted, but not created or deleted. */
+  /** False while a creation is uncertain. Pods are then counted, but not created or deleted. */
   readonly mayAct: boolean
-  /** Whether the pod's finalizer has been removed, even though the cache still shows it. */
-  readonly isReleased: (uid: string) => boolean
   /** When the pods that were seen to fail did so, by uid. A deleted pod still delays its replacement. */
   readonly failuresMs?: ReadonlyMap<string, number>
   /** Whether a suspension removes `startTime`, as with MutableSchedulingDirectivesForSuspendedJobs. */
@@ -55,9 +53,9 @@ export function hasValidIndex(job: Job, pod: Pod): boolean {
   return !isIndexed(job) || (indexOf(pod) ?? Number.POSITIVE_INFINITY) < (job.spec?.completions ?? 0)
 }
 
-export function factsOf({ job, pods, isReleased }: ObservedJob): JobFacts {
+export function factsOf({ job, pods }: ObservedJob): JobFacts {
   const { status } = job
-  const tracked = pods.filter((pod) => isTracked(pod) && !isReleased(uidOf(pod)))
+  const tracked = pods.filter(isTracked)
   const active = pods.filter(isPodActive)
   const ending = pods.filter(isEnding)
   const recorded = new Set([

@@ -36,7 +36,7 @@ const podAt = (name: string, phase: string, more: Partial<Parameters<typeof podO
   })
 
 function plan(job: Job, pods: readonly Pod[], nowMs = epochMs) {
-  return planJob({ job, pods, mayAct: true, isReleased: () => false, nowMs })
+  return planJob({ job, pods, mayAct: true, nowMs })
 }
 
 t.test(
@@ -66,8 +66,8 @@ t.test('a pod that was deleted before it ended counts as failed', (t) => {
   t.end()
 })
 
-t.test('no pods are created or deleted while the cache is stale', (t) => {
-  const behind = planJob({ job: jobOf({}), pods: [], mayAct: false, isReleased: () => false, nowMs: epochMs })
+t.test('no pods are created or deleted while a creation is uncertain', (t) => {
+  const behind = planJob({ job: jobOf({}), pods: [], mayAct: false, nowMs: epochMs })
   t.same([behind.create, behind.discard, behind.end], [[], [], []])
   t.equal(plan(jobOf({}), []).create.length, 2)
   t.end()

@@ -279,7 +279,10 @@ function wantedActive({ spec }: Job, { succeeded, active }: JobFacts): number {
 
 /** Pods with a duplicate or invalid index, followed by any that exceed the desired count. */
 function surplusPods({ job, nowMs }: ObservedJob, { active }: JobFacts, wanted: number): readonly Pod[] {
-  const ranked = rankForDeletion(active, active, nowMs)
+  // A pod without the finalizer would not be counted. An earlier attempt has begun to discard it.
+  const ranked = rankForDeletion(active, active, nowMs).toSorted(
+    (a, b) => Number(isTracked(a)) - Number(isTracked(b)),
+  )
   const kept: Pod[] = []
   const doubled: Pod[] = []
   const seen = new Set<number | undefined>()

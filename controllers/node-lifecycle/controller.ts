@@ -9,16 +9,15 @@ import { isPodReady, podCondition } from '../../lib/api/core/pod-conditions.ts'
 import { pods as podResource } from '../../lib/api/core/pod.ts'
 import { setCondition } from '../../lib/api/meta/conditions.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
-import { isConflict } from '../../lib/api/meta/status.ts'
 import type { Node, Pod } from '../../lib/api/persisted.ts'
-import { keyOf, TokenBucket } from '../../lib/client/index.ts'
+import { TokenBucket } from '../../lib/client/index.ts'
 import { livenessClock } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { byName } from '../framework/adoption.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { ignoreNotFound, isRefusal, refusalOf, throwIfFailed } from '../framework/errors.ts'
+import type { ConfirmedContext, Controller, ControllerContext } from '../framework/controller.ts'
+import { refusalOf, throwIfFailed, unlessChanged } from '../framework/errors.ts'
 import { isNodeReady } from '../framework/node-state.ts'
-import { addNodeNameIndex, nodeNameIndex } from '../framework/pods-by-node.ts'
+import { nodeNameIndex, watchPodsByNode } from '../framework/pods-by-node.ts'
 import {
   currentNoExecute,
   desiredNoExecute,
@@ -34,7 +33,8 @@ import {
 } from './plan.ts'
 
 const monitorPeriodMs = 5000
-const nodeLeaseNamespace = 'kube-node-lease'
+const nodeLeases = { namespace: 'kube-node-lease' }
+const component = 'node-controller'
 
 interface Zone {
   readonly rate: number
@@ -42,8 +42,8 @@ interface Zone {
 }
 
 interface Monitor {
-  readonly context: ControllerContext
-  readonly health: Map<string, NodeHealth>
+  /** By uid. */
+  readonly health: Map<string, NodeHealth & { readonly node: Node }>
   readonly zones: Map<string, Zone>
   /** If every node is down, the control plane is probably partitioned, so nothing is evicted. */
   isAllDown: boolean
@@ -51,117 +51,90 @@ interface Monitor {
 
 export const nodeLifecycleController: Controller = {
   name: 'node-lifecycle-controller',
-  start: (context) => {
-    const monitor: Monitor = { context, health: new Map(), zones: new Map(), isAllDown: false }
-    addNodeNameIndex(context)
-    context.informer(leases, { namespace: nodeLeaseNamespace })
-    const queue = context.reconciler('node-taints', {
-      reconcile: (name, signal) => syncTaints(monitor, name, signal),
+  start: (setup) => {
+    const monitor: Monitor = { health: new Map(), zones: new Map(), isAllDown: false }
+    watchPodsByNode(setup)
+    setup.watch(leases, nodeLeases)
+    setup.reconcileEach(nodeResource, {
+      name: 'node-taints',
+      reconcile: (context, node) => syncTaints(context, monitor, node),
     })
-    const recorder = context.recorder('node-controller')
-    context.informer(nodeResource).onChange({
-      add: (node) => queue.add(keyOf(node)),
-      update: (_, node) => queue.add(keyOf(node)),
-      delete: (node) => {
-        const { name } = node.metadata
-        monitor.health.delete(name)
-        recorder.event(
-          node,
-          'Normal',
-          'RemovingNode',
-          `Node ${name} event: Removing Node ${name} from Controller`,
-        )
-      },
-    })
-    context.every('node-monitor', context.config.nodeMonitor?.periodMs || monitorPeriodMs, (signal) =>
-      monitorNodes(monitor, signal),
-    )
+    const periodMs = setup.config.nodeMonitor?.periodMs || monitorPeriodMs
+    setup.every('node-monitor', periodMs, (context) => monitorNodes(context, monitor))
   },
 }
 
 /** Checks all nodes, in name order. */
-async function monitorNodes(monitor: Monitor, signal: AbortSignal): Promise<void> {
-  const { context } = monitor
-  const nodes = [...context.informer(nodeResource).list()].sort(byName)
+async function monitorNodes(context: ControllerContext, monitor: Monitor): Promise<void> {
+  const nodes = context.read(nodeResource).list().toSorted(byName)
+  forgetRemovedNodes(context, monitor, nodes)
+  const unresponsive = nodes.filter((node) => !noteHeartbeat(context, monitor, node))
   // A node or pod whose writes are refused must not keep the others from being checked.
   let refusal: unknown
-  for (const node of nodes) refusal = (await refusalOf(enqueueForNode(monitor, node, signal))) ?? refusal
-  rateZones(monitor, nodes)
-  for (const node of nodes) {
-    await syncTaints(monitor, node.metadata.name, signal).catch((error: unknown) => {
-      if (isRefusal(error)) refusal = error
-      else if (!isConflict(error)) throw error
-    })
-  }
+  for (const node of unresponsive) refusal = (await refusalOf(markUnresponsive(context, node))) ?? refusal
+  rateZones(context, monitor, nodes)
+  for (const node of nodes) refusal = (await refusalOf(syncTaints(context, monitor, node))) ?? refusal
   throwIfFailed(refusal)
 }
 
-async function enqueueForNode(monitor: Monitor, node: Node, signal: AbortSignal): Promise<void> {
-  const { context, health } = monitor
-  const name = node.metadata.name
-  const monotonicMs = livenessClock(context.platform.clock).monotonicMs()
-  const previous = health.get(name)
-  const lease = context.informer(leases, { namespace: nodeLeaseNamespace }).get(nodeLeaseNamespace, name)
-  const next = nextHealth(previous, { node, lease, monotonicMs })
-  health.set(name, next)
-  const recorder = context.recorder('node-controller')
-  if (!previous) {
-    recorder.event(
-      node,
-      'Normal',
-      'RegisteredNode',
-      `Node ${name} event: Registered Node ${name} in Controller`,
-    )
+function forgetRemovedNodes(context: ControllerContext, { health }: Monitor, nodes: readonly Node[]): void {
+  const present = new Set(nodes.map(({ metadata }) => metadata.uid))
+  for (const [uid, { node }] of health) {
+    if (present.has(uid)) continue
+    health.delete(uid)
+    const message = `Node ${node.metadata.name} event: Removing Node ${node.metadata.name} from Controller`
+    context.recorder(component).event(node, 'Normal', 'RemovingNode', message)
   }
-  const limits = {
-    slowdown: context.platform.clock.slowdown(),
-    chosenGraceMs: context.config.nodeMonitor?.graceMs,
+}
+
+/** Returns false if the node's grace period has expired. */
+function noteHeartbeat(context: ControllerContext, { health }: Monitor, node: Node): boolean {
+  const { name, uid } = node.metadata
+  const { clock } = context.platform
+  const monotonicMs = livenessClock(clock).monotonicMs()
+  if (!health.has(uid)) {
+    const message = `Node ${name} event: Registered Node ${name} in Controller`
+    context.recorder(component).event(node, 'Normal', 'RegisteredNode', message)
   }
-  if (!isUnresponsive(node, next, monotonicMs, limits)) return
-  sometimes('node lifecycle: a node stops responding')
+  const lease = context.read(leases, nodeLeases).get(nodeLeases.namespace, name)
+  const next = nextHealth(health.get(uid), { node, lease, monotonicMs })
+  health.set(uid, { ...next, node })
+  const limits = { slowdown: clock.slowdown(), chosenGraceMs: context.config.nodeMonitor?.graceMs }
+  return !isUnresponsive(node, next, monotonicMs, limits)
+}
+
+async function markUnresponsive(context: ControllerContext, node: Node): Promise<void> {
+  const { name } = node.metadata
   const conditions = unknownConditions(node, context.now())
-  if (conditions !== node.status?.conditions) {
-    const status = { ...node.status, conditions }
-    try {
-      await ignoreNotFound(
-        context.client.resource(nodeResource).updateStatus({ ...node, status }, { signal }),
-      )
-    } catch (error) {
-      // Probably the kubelet has just posted its status. If not, the next round retries.
-      if (isConflict(error)) return
-      throw error
-    }
+  const isMarked = conditions === node.status?.conditions
+  const readyPods = context.read(podResource).byIndex(nodeNameIndex, name, isPodReady)
+  const confirmed = isMarked && readyPods.length === 0 ? undefined : context.confirm()
+  if (!confirmed) return
+  sometimes('node lifecycle: a node stops responding')
+  if (!isMarked) {
+    const next = { ...node, status: { ...node.status, conditions } }
+    // After a conflict, the kubelet has probably just posted its status. If not, the next round tries again.
+    if (!(await unlessChanged(confirmed.client.resource(nodeResource).updateStatus(next)))) return
     if (isNodeReady(node))
-      recorder.event(node, 'Normal', 'NodeNotReady', `Node ${name} status is now: NodeNotReady`)
+      context
+        .recorder(component)
+        .event(node, 'Normal', 'NodeNotReady', `Node ${name} status is now: NodeNotReady`)
   }
-  await markPodsNotReady(context, name, signal)
+  for (const pod of readyPods) await markNotReady(confirmed, pod)
 }
 
 /** The kubelet cannot report its pods as not ready, so this does it to remove them from Services. */
-async function markPodsNotReady(
-  context: ControllerContext,
-  nodeName: string,
-  signal: AbortSignal,
-): Promise<void> {
-  for (const pod of context.informer(podResource).byIndex(nodeNameIndex, nodeName)) {
-    if (!isPodReady(pod)) continue
-    const ready = { ...podCondition(pod, 'Ready'), type: 'Ready', status: 'False' }
-    const conditions = setCondition(pod.status?.conditions, ready, context.now())
-    const next: Pod = { ...pod, status: { ...pod.status, conditions } }
-    try {
-      await ignoreNotFound(
-        context.client.resource(podResource, pod.metadata.namespace).updateStatus(next, { signal }),
-      )
-      context.recorder('node-controller').event(pod, 'Warning', 'NodeNotReady', 'Node is not ready')
-    } catch (error) {
-      if (!isConflict(error)) throw error
-    }
-  }
+async function markNotReady(context: ConfirmedContext, pod: Pod): Promise<void> {
+  const ready = { ...podCondition(pod, 'Ready'), type: 'Ready', status: 'False' }
+  const conditions = setCondition(pod.status?.conditions, ready, context.now())
+  const resource = context.client.resource(podResource, pod.metadata.namespace)
+  if (await unlessChanged(resource.updateStatus({ ...pod, status: { ...pod.status, conditions } })))
+    context.recorder(component).event(pod, 'Warning', 'NodeNotReady', 'Node is not ready')
 }
 
 /** Sets each zone's eviction rate from its fraction of unhealthy nodes. */
-function rateZones(monitor: Monitor, nodes: readonly Node[]): void {
-  const { context, zones, health } = monitor
+function rateZones(context: ControllerContext, monitor: Monitor, nodes: readonly Node[]): void {
+  const { zones, health } = monitor
   const byZone = new Map<string, Node[]>()
   for (const node of nodes) {
     const members = byZone.get(zoneOf(node))
@@ -173,7 +146,7 @@ function rateZones(monitor: Monitor, nodes: readonly Node[]): void {
   monitor.isAllDown = states.length > 0 && states.every(({ state }) => state === 'FullDisruption')
   if (wasAllDown && !monitor.isAllDown) {
     const seenMs = livenessClock(context.platform.clock).monotonicMs()
-    for (const [name, known] of health) health.set(name, { ...known, seenMs })
+    for (const [uid, known] of health) health.set(uid, { ...known, seenMs })
   }
   for (const { zone, members, state } of states) {
     const rate = evictionRate(state, members.length)
@@ -182,22 +155,23 @@ function rateZones(monitor: Monitor, nodes: readonly Node[]): void {
   }
 }
 
-async function syncTaints(monitor: Monitor, name: string, signal: AbortSignal): Promise<void> {
-  const { context } = monitor
-  const node = context.informer(nodeResource).get(undefined, name)
-  if (!node) return
-  const taints = nextTaints(node, { noExecute: chooseNoExecute(monitor, node), now: context.now() })
+async function syncTaints(
+  context: ControllerContext,
+  { zones, isAllDown }: Monitor,
+  node: Node,
+): Promise<void> {
+  const desired = isAllDown ? undefined : desiredNoExecute(node)
   const labels = staleBetaLabels(node)
-  if (labels.length === 0 && deepEqual(taints, node.spec?.taints ?? [])) return
-  const metadata = { ...node.metadata, labels: { ...node.metadata.labels, ...Object.fromEntries(labels) } }
-  const spec = { ...node.spec, taints }
-  await ignoreNotFound(context.client.resource(nodeResource).update({ ...node, metadata, spec }, { signal }))
-}
-
-/** The NoExecute taint that the node should have. Adding one is subject to the zone's rate limit. */
-function chooseNoExecute({ zones, isAllDown }: Monitor, node: Node): string | undefined {
-  const desired = desiredNoExecute(node)
-  if (desired === undefined || isAllDown) return undefined
-  if (currentNoExecute(node) !== undefined) return desired
-  return zones.get(zoneOf(node))?.bucket.tryTake() ? desired : undefined
+  const withTaint = (noExecute: string | undefined): Node | undefined => {
+    const taints = nextTaints(node, { noExecute, now: context.now() })
+    if (labels.length === 0 && deepEqual(taints, node.spec?.taints ?? [])) return undefined
+    const metadata = { ...node.metadata, labels: { ...node.metadata.labels, ...Object.fromEntries(labels) } }
+    return { ...node, metadata, spec: { ...node.spec, taints } }
+  }
+  const resource = withTaint(desired) && context.confirm()?.client.resource(nodeResource)
+  if (!resource) return
+  // A node's first NoExecute taint is subject to the zone's rate limit.
+  const isFirst = desired !== undefined && currentNoExecute(node) === undefined
+  const next = withTaint(isFirst && !zones.get(zoneOf(node))?.bucket.tryTake() ? undefined : desired)
+  if (next) await unlessChanged(resource.update(next))
 }

@@ -7,7 +7,7 @@
  *
  *   refund    an object was deleted or terminated: subtract its usage, once      immediately
  *   raise     the cache has more than was charged (objects predating the quota)  immediately
- *   recount   less exists than was charged (a write failed)      after a quiet period, from live reads
+ *   recount   less exists than was charged (a write failed)      after a quiet period
  *
  * Invariant: `used` is never below the stored plus in-flight usage, provided that writes are faster than the
  * quiet period.

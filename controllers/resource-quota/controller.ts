@@ -9,10 +9,18 @@ import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
 import type { KubeObject, Resource } from '../../lib/api/kind.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { Persisted, ResourceQuota } from '../../lib/api/persisted.ts'
-import { type Informer, keyOf, listAll, splitKey, type WorkQueue } from '../../lib/client/index.ts'
+import { keyOf, type WorkQueue } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
+import type {
+  ConfirmedContext,
+  Controller,
+  ControllerContext,
+  ControllerSetup,
+  ReconcileResult,
+  WatchedCache,
+} from '../framework/controller.ts'
+import type { ReadClient } from '../framework/clients.ts'
+import { nothing } from '../framework/reads.ts'
 import { isUncertain } from '../framework/pod-control.ts'
 import { findResourceNamed } from '../framework/resource-lookup.ts'
 import { isSameStatus } from '../framework/status.ts'
@@ -22,85 +30,98 @@ import { type AccountPlan, type CountedObject, QuotaAccount } from './account.ts
 export const quietMs = 30_000
 /** The maximum interval between syncs of a quota. */
 const resyncMs = 300_000
+/** A quota can name a kind whose CRD has been deleted. */
+const optional = { isOptional: true }
 const cachePollMs = 200
 const discoveryPollMs = 10_000
 
 interface QuotaRecord {
   readonly account: QuotaAccount
+  /** The version that the last reconcile has seen, which says what is counted. */
+  quota: ResourceQuota
   /** The last charge or refund, and when it was seen. */
   resourceVersion: string | undefined
   sinceMs: number
 }
 
 interface State {
-  readonly context: ControllerContext
-  readonly queue: () => WorkQueue
-  readonly records: Map<string, QuotaRecord>
-  /** Informers by `resource.group`; undefined: the server has no such resource. */
-  readonly watched: Map<string, Watched | undefined>
+  readonly setup: ControllerSetup
+  readonly requeue: (key: string) => void
+  /** By namespace, and then by name. */
+  readonly records: Map<string, Map<string, QuotaRecord>>
+  /** By `resource.group`. */
+  readonly watched: Map<string, Watched>
 }
 
 interface Watched {
   readonly subject: QuotaSubject
   readonly resource: Resource
-  readonly informer: Informer<Persisted<KubeObject>>
+  readonly cache: WatchedCache<Persisted<KubeObject>>
 }
 
+/**
+ * Unlike other controllers, this one has handlers. A refund is the difference between two versions of an
+ * object, and a reconcile for every change in a namespace would cost time in proportion to its size.
+ */
 export const resourceQuotaController: Controller = {
   name: 'resourcequota-controller',
-  start: (context) => {
-    const queue = context.reconciler('resourcequota', {
-      reconcile: (key, signal) => reconcile(state, key, signal),
+  start: (setup) => {
+    const state: State = { setup, requeue: (key) => queue.add(key), records: new Map(), watched: new Map() }
+    const queue: WorkQueue = setup.reconcileEach(resourceQuotas, {
+      name: 'resourcequota',
+      only: ({ spec }) => spec,
+      reconcile: (context, quota) => reconcile(context, state, quota),
     })
-    const state: State = { context, queue: () => queue, records: new Map(), watched: new Map() }
-    context.informer(resourceQuotas).onChange({
-      add: (quota) => queue.add(keyOf(quota)),
-      update: (previous, next) => {
-        if (!deepEqual(previous.spec, next.spec)) queue.add(keyOf(next))
-        // Admission made a charge. If that write fails, no further event will arrive.
-        else queue.addAfter(keyOf(next), quietMs + 1000)
+    setup.watch(resourceQuotas).onChange({
+      // Admission made a charge. If that write fails, no further event will arrive.
+      update: (_, quota) => queue.addAfter(keyOf(quota), quietMs + 1000),
+      delete: ({ metadata: { namespace = '', name } }) => {
+        state.records.get(namespace)?.delete(name)
+        if (state.records.get(namespace)?.size === 0) state.records.delete(namespace)
       },
-      delete: (quota) => state.records.delete(keyOf(quota)),
     })
   },
 }
 
 async function reconcile(
+  context: ControllerContext,
   state: State,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const { context, records } = state
-  const { namespace, name } = splitKey(key)
-  const cached = context.informer(resourceQuotas).get(namespace, name)
-  if (!cached) return undefined
-  const watched = await watch(state, quotaSubjects(cached), signal)
-  if (watched.some(({ informer }) => !informer.hasSynced())) return { requeueAfterMs: cachePollMs }
-  const quota = await ignoreNotFound(context.client.resource(resourceQuotas, namespace).get(name, { signal }))
-  sometimes(
-    'quota: a live read finds a newer quota',
-    quota?.metadata.resourceVersion !== cached.metadata.resourceVersion,
+  quota: ResourceQuota,
+): Promise<ReconcileResult | void> {
+  const { namespace = '', name, uid, resourceVersion } = quota.metadata
+  const watched = await watch(context, state, quotaSubjects(quota))
+  if (watched.some(({ cache }) => !cache.hasSynced())) return { requeueAfterMs: cachePollMs }
+  const objects = watched.flatMap(({ subject, resource }): readonly CountedObject[] =>
+    context
+      .read(resource, optional)
+      .only(nothing)
+      .list(namespace)
+      .map((object) => ({ subject, object })),
   )
-  if (!quota || quota.metadata.uid !== cached.metadata.uid) return undefined
-  const objects = () => objectsOf(watched, namespace)
-  const record = records.get(key) ?? {
-    account: new QuotaAccount(objects(), context.nowMs()),
+  // Every plan needs the latest charge. The quota may also have been deleted during the discovery.
+  const confirmed = context.confirm()
+  if (!confirmed || context.read(resourceQuotas).only(nothing).get(namespace, name)?.metadata.uid !== uid)
+    return
+  const records = state.records.get(namespace) ?? new Map<string, QuotaRecord>()
+  const record = records.get(name) ?? {
+    account: new QuotaAccount(objects, context.nowMs()),
+    quota,
     resourceVersion: undefined,
     sinceMs: 0,
   }
-  records.set(key, record)
+  state.records.set(namespace, records.set(name, record))
+  record.quota = quota
   const nowMs = context.platform.clock.monotonicMs()
-  if (record.resourceVersion !== quota.metadata.resourceVersion) {
-    record.resourceVersion = quota.metadata.resourceVersion
+  if (record.resourceVersion !== resourceVersion) {
+    record.resourceVersion = resourceVersion
     record.sinceMs = nowMs
   }
-  let plan = record.account.plan(quota, objects(), { nowMs: context.nowMs(), isSettled: false })
-  const isQuiet = nowMs - record.sinceMs >= quietMs
-  if (plan.isOpen && isQuiet && (await isCurrent(context, watched, namespace, signal))) {
+  let plan = record.account.plan(quota, objects, { nowMs: context.nowMs(), isSettled: false })
+  if (plan.isOpen && nowMs - record.sinceMs >= quietMs) {
     sometimes('quota: usage is recounted')
-    plan = record.account.plan(quota, objects(), { nowMs: context.nowMs(), isSettled: true })
+    plan = record.account.plan(quota, objects, { nowMs: context.nowMs(), isSettled: true })
   }
-  await write(state, { quota, record, plan: withKnownUsage(plan, watched), signal })
+  await write(confirmed, record, withKnownUsage(plan, watched))
   if (watched.length < quotaSubjects(quota).length) return { requeueAfterMs: discoveryPollMs }
   return { requeueAfterMs: plan.isOpen ? quietMs + 1000 : resyncMs }
 }
@@ -114,21 +135,13 @@ function withKnownUsage(plan: AccountPlan, watched: readonly Watched[]): Account
 }
 
 /** Writes the status with the planned resourceVersion, so a concurrent charge causes a conflict. */
-async function write(
-  { context }: State,
-  work: {
-    readonly quota: ResourceQuota
-    readonly record: QuotaRecord
-    readonly plan: AccountPlan
-    readonly signal: AbortSignal
-  },
-): Promise<void> {
-  const { quota, record, plan, signal } = work
+async function write(context: ConfirmedContext, record: QuotaRecord, plan: AccountPlan): Promise<void> {
+  const { quota } = record
   // A refund that seems to change nothing may have missed a charge, which only a conflict reveals.
   if (plan.credit.size > 0 || !isSameStatus(plan.status, quota.status)) {
     const resource = context.client.resource(resourceQuotas, quota.metadata.namespace)
     try {
-      const written = await resource.updateStatus({ ...quota, status: plan.status }, { signal })
+      const written = await resource.updateStatus({ ...quota, status: plan.status })
       record.resourceVersion = written.metadata.resourceVersion
       record.sinceMs = context.platform.clock.monotonicMs()
     } catch (error) {
@@ -141,72 +154,42 @@ async function write(
   record.account.settle(plan.credit)
 }
 
-/** Returns the informers for the resources that a quota tracks, starting them on first use. */
+/** Returns the caches of the resources that a quota tracks, starting them on first use. */
 async function watch(
+  { client }: ControllerContext,
   state: State,
   subjects: readonly QuotaSubject[],
-  signal: AbortSignal,
 ): Promise<readonly Watched[]> {
   const found: Watched[] = []
   for (const subject of subjects) {
     const name = `${subject.resource}.${subject.group}`
-    if (!state.watched.has(name)) {
-      const resource = await resourceOf(state.context, subject, signal)
-      if (!state.watched.has(name)) state.watched.set(name, resource && follow(state, subject, resource))
-    }
-    const watched = state.watched.get(name)
-    if (watched) found.push(watched)
+    const resource = state.watched.get(name)?.resource ?? (await resourceOf(client, subject))
     // Its CRD may be created later.
-    else state.watched.delete(name)
+    if (!resource) continue
+    const watched = state.watched.get(name) ?? follow(state, subject, resource)
+    state.watched.set(name, watched)
+    found.push(watched)
   }
   return found
 }
 
 async function resourceOf(
-  { client }: ControllerContext,
+  client: ReadClient,
   { group, resource }: QuotaSubject,
-  signal: AbortSignal,
 ): Promise<Resource | undefined> {
   const known = commonKinds.find(
     (kind) => kind.group === group && kind.resource === resource && kind.verbs.includes('watch'),
   )
-  return known ?? (await findResourceNamed(client, { group, resource }, signal))
+  return known ?? (await findResourceNamed(client, { group, resource }))
 }
 
-function follow(state: State, subject: QuotaSubject, resource: Resource): Watched {
-  const informer = state.context.lateInformer(resource)
-  const changed = (before: Persisted<KubeObject>, after: Persisted<KubeObject> | undefined) => {
-    for (const quota of state.context.informer(resourceQuotas).list(before.metadata.namespace)) {
-      const record = state.records.get(keyOf(quota))
-      const next = after && { subject, object: after }
-      if (record?.account.changed(quota, { subject, object: before }, next)) state.queue().add(keyOf(quota))
-    }
+function follow({ setup, records, requeue }: State, subject: QuotaSubject, resource: Resource): Watched {
+  const cache = setup.watch(resource, optional)
+  const changed = (before: Persisted<KubeObject>, after: Persisted<KubeObject> | undefined): void => {
+    for (const { account, quota } of records.get(before.metadata.namespace ?? '')?.values() ?? [])
+      if (account.changed(quota, { subject, object: before }, after && { subject, object: after }))
+        requeue(keyOf(quota))
   }
-  informer.onChange({ update: changed, delete: (object) => changed(object, undefined) })
-  return { subject, resource, informer }
-}
-
-function objectsOf(watched: readonly Watched[], namespace: string | undefined): readonly CountedObject[] {
-  return watched.flatMap(({ subject, informer }) =>
-    informer.list(namespace).map((object) => ({ subject, object })),
-  )
-}
-
-/** Whether the caches show exactly what the server has. */
-async function isCurrent(
-  { client }: ControllerContext,
-  watched: readonly Watched[],
-  namespace: string | undefined,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const lists: (readonly KubeObject[])[] = []
-  for (const { resource } of watched)
-    lists.push((await listAll(client.resource(resource, namespace), { signal })).items)
-  return watched.every(({ informer }, index) => {
-    const versions = (objects: readonly KubeObject[]) =>
-      objects.map(({ metadata }) => `${metadata.uid} ${metadata.resourceVersion}`).sort()
-    const [live, cached] = [versions(lists[index] ?? []), versions(informer.list(namespace))]
-    sometimes('quota: a live list finds more objects than the cache has', live.length > cached.length)
-    return deepEqual(live, cached)
-  })
+  cache.onChange({ update: changed, delete: (object) => changed(object, undefined) })
+  return { subject, resource, cache }
 }

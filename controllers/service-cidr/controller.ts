@@ -11,7 +11,6 @@ import { parseTime } from '../../lib/api/meta/time.ts'
 import { serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
 import type { Service, ServiceCIDR } from '../../lib/api/persisted.ts'
 import type { Condition } from '../../lib/api/types.ts'
-import { keyOf } from '../../lib/client/index.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { publishAddresses } from './ip-addresses.ts'
@@ -48,50 +47,33 @@ function readiness({ metadata }: ServiceCIDR): Condition {
 
 export const serviceCidrController: Controller = {
   name: 'service-cidr-controller',
-  start: (context) => {
-    const all = context.informer(serviceCIDRs)
-    const queue = context.reconciler('service-cidr', {
-      reconcile: (name, signal) => reconcile(context, name, signal),
-    })
-    all.onChange({ add: (range) => queue.add(keyOf(range)), update: (_, range) => queue.add(keyOf(range)) })
-    publishAddresses(context)
+  start: (setup) => {
+    setup.reconcileEach(serviceCIDRs, { name: 'service-cidr', reconcile })
+    publishAddresses(setup)
   },
 }
 
-async function reconcile(
-  context: ControllerContext,
-  name: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | void> {
-  const range = context.informer(serviceCIDRs).get(undefined, name)
-  if (!range) return
-  const resource = context.client.resource(serviceCIDRs)
-  const { uid, resourceVersion, deletionTimestamp, finalizers = [] } = range.metadata
-  const patchFinalizers = (next: readonly string[]) => {
+async function reconcile(context: ControllerContext, range: ServiceCIDR): Promise<ReconcileResult | void> {
+  const { name, uid, resourceVersion, deletionTimestamp, finalizers = [] } = range.metadata
+  const patchFinalizers = async (next: readonly string[]): Promise<void> => {
     const patch = { metadata: { uid, resourceVersion, finalizers: next.length > 0 ? next : null } }
-    return ignoreNotFound(resource.patch(name, patch, { type: 'merge', signal }))
+    const resource = context.confirm()?.client.resource(serviceCIDRs)
+    if (resource) await ignoreNotFound(resource.patch(name, patch, { type: 'merge' }))
   }
   const isHeld = finalizers.includes(serviceCidrFinalizer)
-  if (deletionTimestamp === undefined && !isHeld) {
-    await patchFinalizers([...finalizers, serviceCidrFinalizer])
-    return
-  }
-  const isDue =
-    (parseTime(deletionTimestamp) ?? Number.POSITIVE_INFINITY) + deletionGraceMs <= context.nowMs()
-  if (isDue && isHeld && (await isUnused(context, range))) {
-    await patchFinalizers(finalizers.filter((finalizer) => finalizer !== serviceCidrFinalizer))
-    return
-  }
+  if (deletionTimestamp === undefined && !isHeld)
+    return patchFinalizers([...finalizers, serviceCidrFinalizer])
+  const leftMs = (parseTime(deletionTimestamp) ?? Infinity) + deletionGraceMs - context.nowMs()
+  if (
+    leftMs <= 0 &&
+    isHeld &&
+    !isNeeded(range, context.read(serviceCIDRs).list(), context.read(services).list())
+  )
+    return patchFinalizers(finalizers.filter((finalizer) => finalizer !== serviceCidrFinalizer))
   const conditions = setCondition(range.status?.conditions, readiness(range), context.now())
-  const next = { ...range, status: { ...range.status, conditions } }
-  if (!deepEqual(conditions, range.status?.conditions))
-    await ignoreNotFound(resource.updateStatus(next, { signal }))
-  return { requeueAfterMs: deletionTimestamp && isHeld ? deletionGraceMs : undefined }
-}
-
-async function isUnused(context: ControllerContext, range: ServiceCIDR): Promise<boolean> {
-  const ranges = context.informer(serviceCIDRs)
-  if (isNeeded(range, ranges.list(), context.informer(services).list())) return false
-  const current = await context.current(services)
-  return !isNeeded(range, ranges.list(), current.list())
+  const isSame = deepEqual(conditions, range.status?.conditions)
+  const resource = isSame ? undefined : context.confirm()?.client.resource(serviceCIDRs)
+  if (resource)
+    await ignoreNotFound(resource.updateStatus({ ...range, status: { ...range.status, conditions } }))
+  return { requeueAfterMs: deletionTimestamp && leftMs > 0 ? leftMs : undefined }
 }

@@ -7,43 +7,33 @@ import { parseIpAddress } from '../../lib/api/meta/ip-address.ts'
 import { ipAddresses, isOfService, serviceAllocatorLabels } from '../../lib/api/networking/ip-address.ts'
 import type { IPAddress, Service, Unsaved } from '../../lib/api/persisted.ts'
 import { keyOf, objectKey } from '../../lib/client/index.ts'
-import type { ControllerContext } from '../framework/controller.ts'
-import { createOnce, ignoreNotFound } from '../framework/errors.ts'
+import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
+import { createOnce, unlessChanged } from '../framework/errors.ts'
+import { existence } from '../framework/reads.ts'
 
 const addressIndex = 'cluster-ip'
 
 /** Registers a reconciler keyed by IP. */
-export function publishAddresses(context: ControllerContext): void {
-  const queue = context.reconciler('ip-addresses', {
-    reconcile: (name, signal) => reconcile(context, name, signal),
-  })
-  const enqueueAddresses = (...changed: readonly Service[]) => {
-    for (const address of changed.flatMap(addressesOf)) queue.add(address)
-  }
-  const enqueue = (address: IPAddress) => queue.add(keyOf(address))
-  context.informer(services).addIndex(addressIndex, addressesOf)
-  context
-    .informer(services)
-    .onChange({ add: enqueueAddresses, update: enqueueAddresses, delete: enqueueAddresses })
-  context.informer(ipAddresses).onChange({ add: enqueue, delete: enqueue })
+export function publishAddresses(setup: ControllerSetup): void {
+  setup.watch(services).addIndex(addressIndex, addressesOf)
+  const sources = [setup.keysOf(ipAddresses), setup.keysOf(services, { keys: addressesOf, only: existence })]
+  setup.reconcileKeys({ name: 'ip-addresses', sources, reconcile })
 }
 
 function addressesOf({ spec }: Service): readonly string[] {
   return (spec?.clusterIPs ?? []).filter((text) => parseIpAddress(text) !== undefined)
 }
 
-async function reconcile(context: ControllerContext, name: string, signal: AbortSignal): Promise<void> {
-  const resource = context.client.resource(ipAddresses)
-  const [service] = context.informer(services).byIndex(addressIndex, name)
-  const existing = context.informer(ipAddresses).get(undefined, name)
-  if (existing === undefined) {
-    if (service) await createOnce(resource.create(ipAddressOf(name, service), { signal }))
-    return
-  }
-  const parent = existing.spec?.parentRef
+async function reconcile(context: ControllerContext, name: string): Promise<void> {
+  const [service] = context.read(services).only(existence).byIndex(addressIndex, name)
+  const existing = context.read(ipAddresses).get(undefined, name)
+  const parent = existing?.spec?.parentRef
   const isCurrent = service && parent && keyOf(service) === objectKey(parent.namespace, parent.name)
-  if (isCurrent || !isOfService(existing)) return
-  await ignoreNotFound(resource.delete(name, { preconditions: { uid: existing.metadata.uid }, signal }))
+  const isDue = existing ? !isCurrent && isOfService(existing) : service !== undefined
+  const confirmed = isDue ? context.confirm() : undefined
+  if (confirmed && existing) await unlessChanged(confirmed.delete(ipAddresses, existing))
+  else if (confirmed && service)
+    await createOnce(confirmed.client.resource(ipAddresses).create(ipAddressOf(name, service)))
 }
 
 function ipAddressOf(address: string, { metadata: { namespace, name } }: Service): Unsaved<IPAddress> {

@@ -12,29 +12,26 @@ import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-cla
 import { pods } from '../../lib/api/core/pod.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
-import type { Named, Pod, StatefulSet } from '../../lib/api/persisted.ts'
+import type { Named, Persisted, Pod, StatefulSet } from '../../lib/api/persisted.ts'
 import type { OwnerReference, PersistentVolumeClaim } from '../../lib/api/types.ts'
-import { keyOf, type WorkQueue } from '../../lib/client/index.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ConfirmedContext, ControllerContext, ControllerSetup } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
+import type { CacheView } from '../framework/reads.ts'
 import { reported } from './events.ts'
 import { claimName, firstOrdinal, ordinalOf, podName, wantedReplicas } from './identity.ts'
 
-const claimIndex = 'claim'
+type StoredClaim = Persisted<PersistentVolumeClaim>
+type Claims = CacheView<StoredClaim>
+
+const ownerIndex = 'owner-uid'
 
 /** Normal while a namespace is deleted, so it is worth an Event but no warning in the log. */
 export class ClaimBeingDeleted extends Error {}
 
-/** A set waits for a PVC that is being deleted, and can set a PVC's owners only once the cache shows it. */
-export function requeueOnClaimChange(context: ControllerContext, queue: WorkQueue): void {
-  const sets = context.informer(statefulSets)
-  sets.addIndex(claimIndex, (set) => claimsFor(set, 0).map(keyOf))
-  const enqueue = (claim: PersistentVolumeClaim) => {
-    for (const set of sets.byIndex(claimIndex, keyOf(claim).replace(/-\d+$/, '-0'))) queue.add(keyOf(set))
-  }
-  context
-    .informer(persistentVolumeClaims)
-    .onChange({ add: enqueue, update: (_, claim) => enqueue(claim), delete: enqueue })
+export function watchClaims(setup: ControllerSetup): void {
+  setup
+    .watch(persistentVolumeClaims)
+    .addIndex(ownerIndex, ({ metadata }) => (metadata.ownerReferences ?? []).map(({ uid }) => uid))
 }
 
 /** Builds the PVCs for an ordinal. */
@@ -74,48 +71,93 @@ function isScaledDown(set: StatefulSet, pod: Pod): boolean {
   return index < 0 || index >= wantedReplicas(set)
 }
 
-/** Applies the retention policy to the pods' PVCs. Must run before pods are deleted. */
-export async function reconcileClaimOwners(
-  context: ControllerContext,
-  { set, pods: owned }: { readonly set: StatefulSet; readonly pods: readonly Pod[] },
-  signal: AbortSignal,
+/** A PVC with new owners. */
+export interface OwnerChange {
+  readonly claim: PersistentVolumeClaim
+  /** Set if the PVC's pod is running, and the change therefore gets an Event. */
+  readonly runningPod?: string | undefined
+}
+
+/**
+ * Applies the retention policy to the PVCs of `owned`. Unlike Kubernetes, it also releases the PVCs of pods
+ * that no longer exist, or else they would be deleted with a set whose policy has become Retain.
+ */
+export function planClaimOwners(
+  claims: Claims,
+  set: StatefulSet,
+  owned: readonly Pod[],
+): readonly OwnerChange[] {
+  const wanted = new Map<StoredClaim, { readonly owners: readonly OwnerReference[]; readonly pod?: Pod }>()
+  const { uid, deletionTimestamp } = set.metadata
+  if (set.spec?.persistentVolumeClaimRetentionPolicy?.whenDeleted !== 'Delete')
+    for (const claim of claims.byIndex(ownerIndex, uid))
+      wanted.set(claim, { owners: ownersOf(claim).filter((owner) => owner.uid !== uid) })
+  for (const pod of owned)
+    for (const claim of claimsOf(claims, set, pod))
+      wanted.set(claim, { owners: claimOwners(set, pod, claim), pod })
+  return [...wanted].flatMap(([claim, { owners, pod }]) => {
+    // A set that is being deleted may be orphaning its PVCs, and must not take them back.
+    const isAllowed = (owner: OwnerReference): boolean =>
+      deletionTimestamp === undefined || ownersOf(claim).some((known) => known.uid === owner.uid)
+    const ownerReferences = owners.filter(isAllowed)
+    if (claim.metadata.deletionTimestamp !== undefined || deepEqual(ownerReferences, ownersOf(claim)))
+      return []
+    const runningPod = pod && isRunning(set, pod) ? pod.metadata.name : undefined
+    return [{ claim: { ...claim, metadata: { ...claim.metadata, ownerReferences } }, runningPod }]
+  })
+}
+
+/** Must precede the deletion of pods. @throws ApiError, NetworkError */
+export async function writeClaimOwners(
+  context: ConfirmedContext,
+  set: StatefulSet,
+  changes: readonly OwnerChange[],
 ): Promise<void> {
-  const { namespace } = set.metadata
-  for (const pod of owned) {
-    for (const template of set.spec?.volumeClaimTemplates ?? []) {
-      const name = claimName(template, set, ordinalOf(set, pod) ?? 0)
-      const claim = context.informer(persistentVolumeClaims).get(namespace, name)
-      if (claim === undefined || claim.metadata.deletionTimestamp !== undefined) continue
-      const ownerReferences = claimOwners(set, pod, claim)
-      const isRunning = pod.status?.phase !== 'Pending' && !isScaledDown(set, pod)
-      if (!isRunning) reportConflict(context, set, pod, claim)
-      if (deepEqual(ownerReferences, claim.metadata.ownerReferences ?? [])) continue
-      const next = { ...claim, metadata: { ...claim.metadata, ownerReferences } }
-      const write = () =>
-        ignoreNotFound(context.client.resource(persistentVolumeClaims, namespace).update(next, { signal }))
-      await (isRunning ? reported(context, { set, verb: 'Update', pod: pod.metadata.name }, write) : write())
-    }
+  const resource = context.client.resource(persistentVolumeClaims, set.metadata.namespace)
+  for (const { claim, runningPod: pod } of changes) {
+    const write = () => ignoreNotFound(resource.update(claim))
+    await (pod === undefined ? write() : reported(context, { set, verb: 'Update', pod }, write))
   }
 }
 
-function reportConflict(
-  context: ControllerContext,
-  set: StatefulSet,
-  pod: Pod,
-  claim: PersistentVolumeClaim,
-): void {
-  const uid = controllerOf(claim)?.uid
-  const deletes = Object.values(set.spec?.persistentVolumeClaimRetentionPolicy ?? {}).includes('Delete')
-  if (!deletes || [undefined, set.metadata.uid, pod.metadata.uid].includes(uid)) return
-  const message = `PersistentVolumeClaim ${claim.metadata.name} has another controller, so the retention policy is ignored for it`
-  context.recorder('statefulset-controller').event(set, 'Warning', 'ConflictingController', message)
+function ownersOf({ metadata }: PersistentVolumeClaim): readonly OwnerReference[] {
+  return metadata.ownerReferences ?? []
+}
+
+function isRunning(set: StatefulSet, pod: Pod): boolean {
+  return pod.status?.phase !== 'Pending' && !isScaledDown(set, pod)
+}
+
+/** The PVCs of a pod that exist and are not being deleted. */
+function claimsOf(claims: Claims, set: StatefulSet, pod: Pod): readonly StoredClaim[] {
+  return (set.spec?.volumeClaimTemplates ?? [])
+    .flatMap(
+      (template) =>
+        claims.get(set.metadata.namespace, claimName(template, set, ordinalOf(set, pod) ?? 0)) ?? [],
+    )
+    .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
+}
+
+export function hasAllClaims(claims: Claims, set: StatefulSet, pod: Pod): boolean {
+  return claimsOf(claims, set, pod).length === (set.spec?.volumeClaimTemplates ?? []).length
+}
+
+export function reportConflicts(context: ControllerContext, set: StatefulSet, owned: readonly Pod[]): void {
+  if (!Object.values(set.spec?.persistentVolumeClaimRetentionPolicy ?? {}).includes('Delete')) return
+  for (const pod of owned.filter((each) => !isRunning(set, each))) {
+    for (const claim of claimsOf(context.read(persistentVolumeClaims), set, pod)) {
+      if ([undefined, set.metadata.uid, pod.metadata.uid].includes(controllerOf(claim)?.uid)) continue
+      const message = `PersistentVolumeClaim ${claim.metadata.name} has another controller, so the retention policy is ignored for it`
+      context.recorder('statefulset-controller').event(set, 'Warning', 'ConflictingController', message)
+    }
+  }
 }
 
 /** Whether a previous pod still owns one of the ordinal's PVCs, which the garbage collector will delete. */
 export function hasStaleClaim(context: ControllerContext, set: StatefulSet, ordinal: number): boolean {
   return claimsFor(set, ordinal).some(({ metadata: { namespace, name } }) =>
     context
-      .informer(persistentVolumeClaims)
+      .read(persistentVolumeClaims)
       .get(namespace, name)
       ?.metadata.ownerReferences?.some(({ kind }) => kind === pods.kind),
   )
@@ -123,19 +165,18 @@ export function hasStaleClaim(context: ControllerContext, set: StatefulSet, ordi
 
 /** Creates an ordinal's missing PVCs. @throws ApiError if one is terminating */
 export async function ensureClaims(
-  context: ControllerContext,
+  context: ConfirmedContext,
   set: StatefulSet,
   ordinal: number,
-  signal: AbortSignal,
 ): Promise<void> {
   const { namespace } = set.metadata
   const claims = context.client.resource(persistentVolumeClaims, namespace)
   for (const wanted of claimsFor(set, ordinal)) {
     const { name } = wanted.metadata
-    const known = context.informer(persistentVolumeClaims).get(namespace, name)
+    const known = context.read(persistentVolumeClaims).get(namespace, name)
     if (known === undefined) {
       await reported(context, { set, verb: 'Create', pod: podName(set, ordinal), claim: name }, () =>
-        claims.create(wanted, { signal }),
+        claims.create(wanted),
       )
     } else if (known.metadata.deletionTimestamp !== undefined)
       throw new ClaimBeingDeleted(`pvc ${name} is being deleted`)

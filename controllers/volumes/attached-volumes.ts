@@ -9,12 +9,10 @@ import { managedAttachAnnotation, uniqueVolumeName } from '../../lib/api/storage
 import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import type { Node, PersistentVolume, VolumeAttachment } from '../../lib/api/persisted.ts'
 import type { AttachedVolume } from '../../lib/api/types.ts'
-import { keyOf, type WorkQueue } from '../../lib/client/index.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 
-/** An index of VolumeAttachments. */
-export const nodeIndex = 'node'
+const nodeIndex = 'node'
 
 /** The attached volumes for one node's VolumeAttachments. Pure. */
 export function attachedVolumes(
@@ -28,35 +26,28 @@ export function attachedVolumes(
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** Enqueues a node whose list changes, as the last report may have been compared with a stale node. */
-export function watchNodes(context: ControllerContext, queue: WorkQueue): void {
-  const attachments = context.informer(volumeAttachments)
-  const enqueue = (node: Node) => {
-    const isManaged = node.metadata.annotations?.[managedAttachAnnotation] !== undefined
-    if (isManaged || attachments.byIndex(nodeIndex, keyOf(node)).length > 0) queue.add(keyOf(node))
-  }
-  context.informer(nodes).onChange({
-    add: enqueue,
-    update: (old, node) => {
-      if (!deepEqual(old.status?.volumesAttached, node.status?.volumesAttached)) enqueue(node)
-    },
-  })
+export function reportAttachedVolumes(setup: ControllerSetup): void {
+  setup.watch(volumeAttachments).addIndex(nodeIndex, ({ spec }) => [spec.nodeName])
+  const only = ({ status }: Node): unknown => status?.volumesAttached
+  setup.reconcileEach(nodes, { name: 'volumes-attached', only, reconcile })
 }
 
-/** Patches the Node's status if it differs. @throws ApiError, NetworkError */
-export async function reportAttached(
-  context: ControllerContext,
-  nodeName: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const node = context.informer(nodes).get(undefined, nodeName)
-  if (node === undefined) return
-  const attachments = context.informer(volumeAttachments).byIndex(nodeIndex, nodeName)
-  const volumes = context.informer(persistentVolumes)
-  const volumesAttached = attachedVolumes(attachments, (name) => volumes.get(undefined, name))
+/** Whether this leader has seen an attachment to the node. The list of any other is left to its kubelet. */
+const notSeen = (): { hasAttachment: boolean } => ({ hasAttachment: false })
+
+async function reconcile(context: ControllerContext, node: Node): Promise<void> {
+  const { name, uid, annotations } = node.metadata
+  const attachments = context.read(volumeAttachments).byIndex(nodeIndex, name)
+  const seen = context.memory(notSeen)
+  seen.hasAttachment ||= attachments.length > 0
+  if (!seen.hasAttachment && annotations?.[managedAttachAnnotation] === undefined) return
+  const volumesAttached = attachedVolumes(attachments, (volume) =>
+    context.read(persistentVolumes).get(undefined, volume),
+  )
   if (deepEqual(volumesAttached, node.status?.volumesAttached ?? [])) return
   // In a merge patch, null deletes the field.
-  const patch = { status: { volumesAttached: volumesAttached.length > 0 ? volumesAttached : null } }
-  const options = { type: 'merge', subresource: 'status', signal } as const
-  await ignoreNotFound(context.client.resource(nodes).patch(nodeName, patch, options))
+  const status = { volumesAttached: volumesAttached.length > 0 ? volumesAttached : null }
+  const patch = { metadata: { uid }, status }
+  const resource = context.confirm()?.client.resource(nodes)
+  if (resource) await ignoreNotFound(resource.patch(name, patch, { type: 'merge', subresource: 'status' }))
 }

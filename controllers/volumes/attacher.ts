@@ -12,38 +12,36 @@ import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import type { VolumeAttachment } from '../../lib/api/persisted.ts'
 import type { VolumeAttachmentStatus } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ConfirmedContext, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { secretOf } from './csi-driver.ts'
-import { callAnywhere, NoControllerService } from './drivers.ts'
+import { callAnywhere, confirmDriverCall, NoControllerService } from './drivers.ts'
 
 /** Reconciles one VolumeAttachment. @throws ApiError or NetworkError, which cause a retry */
 export async function syncAttachment(
-  context: ControllerContext,
-  name: string,
-  signal: AbortSignal,
+  unconfirmed: ControllerContext,
+  attachment: VolumeAttachment,
 ): Promise<void> {
-  const attachment = context.informer(volumeAttachments).get(undefined, name)
-  if (attachment === undefined) return
   const finalizer = `external-attacher/${attachment.spec.attacher.replaceAll(/[./]/g, '-')}`
   const { finalizers = [], deletionTimestamp } = attachment.metadata
   const isHeld = finalizers.includes(finalizer)
   if (deletionTimestamp !== undefined ? !isHeld : attachment.status?.attached === true) return
+  unconfirmed.read(persistentVolumes)
+  const context = confirmDriverCall(unconfirmed)
+  if (!context) return
   try {
-    if (!(await attaches(context, attachment, signal))) {
+    if (!(await attaches(context, attachment))) {
       // The driver needs no attach step, so it is just marked attached, as external-attacher does.
-      if (deletionTimestamp === undefined) await write(context, attachment, { attached: true }, signal)
+      if (deletionTimestamp === undefined) await write(context, attachment, { attached: true })
       return
     }
     if (deletionTimestamp === undefined) {
-      const held = isHeld
-        ? attachment
-        : await withFinalizers(context, attachment, [...finalizers, finalizer], signal)
-      await attach(context, held, signal)
+      const held = isHeld ? attachment : await withFinalizers(context, attachment, [...finalizers, finalizer])
+      await attach(context, held)
     } else {
-      await detach(context, attachment, signal)
+      await detach(context, attachment)
       const left = finalizers.filter((one) => one !== finalizer)
-      await withFinalizers(context, attachment, left, signal)
+      await withFinalizers(context, attachment, left)
     }
   } catch (error) {
     // Without a reachable controller service, an external attacher is responsible.
@@ -52,52 +50,42 @@ export async function syncAttachment(
 }
 
 async function withFinalizers(
-  context: ControllerContext,
+  context: ConfirmedContext,
   attachment: VolumeAttachment,
   finalizers: readonly string[],
-  signal: AbortSignal,
 ): Promise<VolumeAttachment> {
   const next = { ...attachment, metadata: withFields(attachment.metadata, { finalizers }) }
-  const written = context.client.resource(volumeAttachments).update(next, { signal })
+  const written = context.client.resource(volumeAttachments).update(next)
   return (await ignoreNotFound(written)) ?? next
 }
 
 /** Whether the driver requires attach and detach calls. */
-async function attaches(
-  context: ControllerContext,
-  { spec }: VolumeAttachment,
-  signal: AbortSignal,
-): Promise<boolean> {
+async function attaches(context: ConfirmedContext, { spec }: VolumeAttachment): Promise<boolean> {
   const call = { driver: spec.attacher, method: 'ControllerGetCapabilities', request: {} } as const
-  const { capabilities = [] } = await callAnywhere(context, call, { signal })
+  const { capabilities = [] } = await callAnywhere(context, call)
   return capabilities.some(({ rpc }) => rpc?.type === 'PUBLISH_UNPUBLISH_VOLUME')
 }
 
 async function write(
-  context: ControllerContext,
+  context: ConfirmedContext,
   attachment: VolumeAttachment,
   status: VolumeAttachmentStatus,
-  signal: AbortSignal,
 ): Promise<void> {
-  await context.client.resource(volumeAttachments).updateStatus({ ...attachment, status }, { signal })
+  await context.client.resource(volumeAttachments).updateStatus({ ...attachment, status })
 }
 
-function partsOf(context: ControllerContext, { spec }: VolumeAttachment) {
-  const volume = context.informer(persistentVolumes).get(undefined, spec.source.persistentVolumeName ?? '')
-  const known = context.informer(csiNodes).get(undefined, spec.nodeName)
+function partsOf(context: ConfirmedContext, { spec }: VolumeAttachment) {
+  const volume = context.read(persistentVolumes).get(undefined, spec.source.persistentVolumeName ?? '')
+  const known = context.read(csiNodes).get(undefined, spec.nodeName)
   const nodeId = known?.spec.drivers.find(({ name }) => name === spec.attacher)?.nodeID
   return { spec: volume?.spec ?? {}, csi: volume?.spec?.csi, nodeId }
 }
 
-async function attach(
-  context: ControllerContext,
-  attachment: VolumeAttachment,
-  signal: AbortSignal,
-): Promise<void> {
+async function attach(context: ConfirmedContext, attachment: VolumeAttachment): Promise<void> {
   const { spec, csi, nodeId } = partsOf(context, attachment)
   const { attacher, nodeName } = attachment.spec
   try {
-    // A cache can be behind, so neither is a bug to log as an error.
+    // A user can cause either, so neither is a bug to log as an error.
     if (csi === undefined)
       throw serviceUnavailable(`the volume of attachment ${attachment.metadata.name} is gone`)
     if (nodeId === undefined) throw serviceUnavailable(`node "${nodeName}" has no CSI driver ${attacher}`)
@@ -105,25 +93,21 @@ async function attach(
       volumeId: csi.volumeHandle,
       nodeId,
       volumeCapability: volumeCapabilityOf({ ...spec, fsType: csi.fsType }),
-      secrets: await secretOf(context, csi.controllerPublishSecretRef, signal),
+      secrets: await secretOf(context, csi.controllerPublishSecretRef),
       volumeContext: csi.volumeAttributes,
     }
     const call = { driver: attacher, method: 'ControllerPublishVolume', request } as const
-    const { publishContext } = await callAnywhere(context, call, { preferred: nodeName, signal })
-    await write(context, attachment, { attached: true, attachmentMetadata: publishContext }, signal)
+    const { publishContext } = await callAnywhere(context, call, nodeName)
+    await write(context, attachment, { attached: true, attachmentMetadata: publishContext })
   } catch (error) {
-    signal.throwIfAborted()
+    context.signal.throwIfAborted()
     const attachError = { message: messageOf(error), time: context.now() }
-    await write(context, attachment, { attached: false, attachError }, signal)
+    await write(context, attachment, { attached: false, attachError })
     throw error
   }
 }
 
-async function detach(
-  context: ControllerContext,
-  attachment: VolumeAttachment,
-  signal: AbortSignal,
-): Promise<void> {
+async function detach(context: ConfirmedContext, attachment: VolumeAttachment): Promise<void> {
   const { csi, nodeId } = partsOf(context, attachment)
   // There is nothing to detach if the volume or node no longer exists.
   if (csi === undefined || nodeId === undefined) return
@@ -131,8 +115,8 @@ async function detach(
   const request = {
     volumeId: csi.volumeHandle,
     nodeId,
-    secrets: await secretOf(context, csi.controllerPublishSecretRef, signal),
+    secrets: await secretOf(context, csi.controllerPublishSecretRef),
   }
   const call = { driver: attacher, method: 'ControllerUnpublishVolume', request } as const
-  await callAnywhere(context, call, { preferred: nodeName, signal })
+  await callAnywhere(context, call, nodeName)
 }

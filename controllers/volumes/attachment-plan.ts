@@ -12,7 +12,7 @@ import type { Node, PersistentVolume, Pod, VolumeAttachment } from '../../lib/ap
 import { isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
 import { isNodeReady, isOutOfService } from '../framework/node-state.ts'
 
-const unmountWaitMaxMs = 360_000
+export const unmountWaitMaxMs = 360_000
 
 export interface ObservedAttachments {
   readonly volume: PersistentVolume
@@ -30,7 +30,7 @@ export interface AttachmentPlan {
   readonly detach: readonly VolumeAttachment[]
   /** Pods that wait because the volume is on another node. */
   readonly blocked: readonly Pod[]
-  /** Nodes that have no pod for the volume but still have it mounted. These require a requeue. */
+  /** Nodes that have no pod for the volume but still have it mounted. */
   readonly awaited: readonly string[]
 }
 

@@ -1,6 +1,6 @@
 /**
  * Writes the binding between a PVC and a PV, and their phases. Every write has a resourceVersion
- * precondition.
+ * precondition. Others act on a phase, as an external provisioner does on Released, so each needs confirmation.
  */
 import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
@@ -16,31 +16,33 @@ export interface VolumePhase {
   readonly message?: string | undefined
 }
 
-/** Updates the PV's phase if it differs. */
+/** Updates the PV's phase if it differs. Returns undefined if that is not confirmed. */
 export async function setVolumePhase(
   context: ControllerContext,
   volume: PersistentVolume,
   { phase, reason, message }: VolumePhase,
-  signal: AbortSignal,
-): Promise<PersistentVolume> {
+): Promise<PersistentVolume | undefined> {
   const known = volume.status ?? {}
   const lastPhaseTransitionTime = known.phase === phase ? known.lastPhaseTransitionTime : context.now()
   const status = { phase, reason, message, lastPhaseTransitionTime }
   if (deepEqual(known, status)) return volume
-  return await context.client.resource(persistentVolumes).updateStatus({ ...volume, status }, { signal })
+  return await context
+    .confirm()
+    ?.client.resource(persistentVolumes)
+    .updateStatus({ ...volume, status })
 }
 
-/** Updates the PVC's status if it differs. */
+/** Updates the PVC's status if it differs. Returns undefined if that is not confirmed. */
 export async function setClaimStatus(
   context: ControllerContext,
   claim: PersistentVolumeClaim,
   status: PersistentVolumeClaimStatus,
-  signal: AbortSignal,
-): Promise<PersistentVolumeClaim> {
+): Promise<PersistentVolumeClaim | undefined> {
   if (deepEqual(claim.status, status)) return claim
-  return await context.client
-    .resource(persistentVolumeClaims, claim.metadata.namespace)
-    .updateStatus({ ...claim, status }, { signal })
+  return await context
+    .confirm()
+    ?.client.resource(persistentVolumeClaims, claim.metadata.namespace)
+    .updateStatus({ ...claim, status })
 }
 
 /** The status of a claim without a volume. */
@@ -73,14 +75,16 @@ export function statusWithVolume(
 export async function bind(
   context: ControllerContext,
   { claim, volume }: { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume },
-  signal: AbortSignal,
 ): Promise<void> {
   const tied = volumeBoundTo(volume, claim)
   const written =
-    tied === volume ? volume : await context.client.resource(persistentVolumes).update(tied, { signal })
-  await setVolumePhase(context, written, { phase: 'Bound' }, signal)
+    tied === volume ? volume : await context.confirm()?.client.resource(persistentVolumes).update(tied)
+  if (!written || !(await setVolumePhase(context, written, { phase: 'Bound' }))) return
   const named = claimBoundTo(claim, volume)
-  const claims = context.client.resource(persistentVolumeClaims, claim.metadata.namespace)
-  const known = named === claim ? claim : await claims.update(named, { signal })
-  await setClaimStatus(context, known, statusWithVolume(known, volume), signal)
+  const { namespace } = claim.metadata
+  const known =
+    named === claim
+      ? claim
+      : await context.confirm()?.client.resource(persistentVolumeClaims, namespace).update(named)
+  if (known) await setClaimStatus(context, known, statusWithVolume(known, volume))
 }

@@ -18,10 +18,16 @@ import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { CSINode, Node, StorageClass } from '../../lib/api/persisted.ts'
 import type { CSIStorageCapacity } from '../../lib/api/types.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
-import type { ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { createOnce, ignoreNotFound } from '../framework/errors.ts'
+import type {
+  ConfirmedContext,
+  ControllerContext,
+  ControllerSetup,
+  ReconcileResult,
+} from '../framework/controller.ts'
+import { ignoreNotFound } from '../framework/errors.ts'
+import { existence } from '../framework/reads.ts'
 import { driverParameters } from './csi-driver.ts'
-import { callAnywhere, NoControllerService } from './drivers.ts'
+import { callAnywhere, confirmDriverCall, NoControllerService } from './drivers.ts'
 
 const namespace = 'kube-system'
 const managedBy = 'csi.storage.k8s.io/managed-by'
@@ -59,65 +65,45 @@ export function segmentsOf(
 }
 
 /** Registers the reconciler. */
-export function publishCapacities(context: ControllerContext): void {
-  const classes = context.informer(storageClasses)
-  const published = context.informer(csiStorageCapacities)
-  published.addIndex(classIndex, ({ storageClassName }) => [storageClassName])
-  const queue = context.reconciler('storage-capacities', {
-    reconcile: (name, signal) => reconcile(context, name, signal),
-  })
-  const enqueueAll = () => {
-    for (const { metadata } of classes.list()) queue.add(metadata.name)
-  }
-  const enqueue = (name: string | undefined) => queue.add(name ?? '')
-  classes.onChange({
-    add: ({ metadata }) => enqueue(metadata.name),
-    delete: ({ metadata }) => enqueue(metadata.name),
-  })
-  published.onChange({
-    add: ({ storageClassName }) => enqueue(storageClassName),
-    delete: ({ storageClassName }) => enqueue(storageClassName),
-  })
-  for (const informer of [context.informer(csiDrivers), context.informer(csiNodes)])
-    informer.onChange({ add: enqueueAll, update: enqueueAll, delete: enqueueAll })
-  context.informer(nodes).onChange({
-    update: (last, node) => {
-      if (!deepEqual(last.metadata.labels, node.metadata.labels)) enqueueAll()
-    },
-  })
-  // Creating or deleting a volume changes the free capacity.
-  context.informer(persistentVolumes).onChange({
-    add: (volume) => enqueue(volumeClassOf(volume)),
-    delete: (volume) => enqueue(volumeClassOf(volume)),
-  })
+export function publishCapacities(setup: ControllerSetup): void {
+  const keys = (one: CSIStorageCapacity) =>
+    one.metadata.labels?.[managedBy] === manager ? [one.storageClassName] : []
+  setup.watch(csiStorageCapacities).addIndex(classIndex, keys)
+  setup.watch(persistentVolumes).addIndex(classIndex, (volume) => [volumeClassOf(volume)])
+  setup.watch(csiDrivers)
+  // A capacity can differ at each measurement, so its own update must not cause the next.
+  const sources = [
+    setup.keysOf(storageClasses),
+    setup.keysOf(csiStorageCapacities, { keys, only: existence }),
+  ]
+  setup.reconcileKeys({ name: 'storage-capacities', sources, reconcile })
 }
 
-async function reconcile(
-  context: ControllerContext,
-  className: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const storageClass = context.informer(storageClasses).get(undefined, className)
-  const driver = context.informer(csiDrivers).get(undefined, storageClass?.provisioner ?? '')
+async function reconcile(context: ControllerContext, className: string): Promise<ReconcileResult | void> {
+  const storageClass = context.read(storageClasses).get(undefined, className)
+  const driver = storageClass && context.read(csiDrivers).get(undefined, storageClass.provisioner)
   const isWanted = storageClass !== undefined && driver?.spec?.storageCapacity === true
-  const wanted = isWanted ? await measure(context, storageClass, signal) : []
-  const resource = context.client.resource(csiStorageCapacities, namespace)
-  const published = context
-    .informer(csiStorageCapacities)
-    .byIndex(classIndex, className)
-    .filter(({ metadata }) => metadata.labels?.[managedBy] === manager)
-  for (const { metadata } of published) {
-    if (wanted.some((one) => one.metadata.name === metadata.name)) continue
-    const preconditions = { uid: metadata.uid }
-    await ignoreNotFound(resource.delete(metadata.name, { preconditions, signal }))
-  }
+  const published = context.read(csiStorageCapacities).only(existence).byIndex(classIndex, className)
+  if (!isWanted && published.length === 0) return
+  // Creating or deleting a volume changes the free capacity.
+  context.read(persistentVolumes).only(existence).byIndex(classIndex, className)
+  const labelled = context.read(nodes).only(({ metadata }) => metadata.labels)
+  const drivers = context.read(csiNodes).list()
+  const segments = isWanted
+    ? segmentsOf(storageClass.provisioner, drivers, (name) => labelled.get(undefined, name))
+    : []
+  const confirmed = confirmDriverCall(context)
+  if (!confirmed) return
+  const wanted = isWanted ? await measure(confirmed, storageClass, segments) : []
+  for (const known of published)
+    if (!wanted.some(({ metadata }) => metadata.name === known.metadata.name))
+      await ignoreNotFound(confirmed.delete(csiStorageCapacities, known))
   for (const next of wanted) {
     const known = published.find(({ metadata }) => metadata.name === next.metadata.name)
-    if (known === undefined) await createOnce(resource.create(next, { signal }))
-    else if (!deepEqual(capacityFields(known), capacityFields(next)))
-      await ignoreNotFound(resource.update({ ...next, metadata: known.metadata }, { signal }))
+    if (!known || !deepEqual(capacityFields(known), capacityFields(next)))
+      await context.publish(csiStorageCapacities, { ...next, metadata: (known ?? next).metadata })
   }
-  return isWanted ? { requeueAfterMs: pollMs } : undefined
+  return { requeueAfterMs: isWanted ? pollMs : undefined }
 }
 
 function capacityFields({ capacity, maximumVolumeSize }: CSIStorageCapacity) {
@@ -125,15 +111,13 @@ function capacityFields({ capacity, maximumVolumeSize }: CSIStorageCapacity) {
 }
 
 async function measure(
-  context: ControllerContext,
+  context: ConfirmedContext,
   storageClass: StorageClass,
-  signal: AbortSignal,
+  segments: readonly Segment[],
 ): Promise<readonly CSIStorageCapacity[]> {
   const { provisioner: driver, parameters } = storageClass
-  const drivers = context.informer(csiNodes).list()
-  const nodeOf = (name: string) => context.informer(nodes).get(undefined, name)
   const measured: CSIStorageCapacity[] = []
-  for (const segment of segmentsOf(driver, drivers, nodeOf)) {
+  for (const segment of segments) {
     const hasTopology = Object.keys(segment.labels).length > 0
     const request = {
       // CSI expects a capability, although it does not affect the result.
@@ -143,7 +127,7 @@ async function measure(
     }
     const call = { driver, method: 'GetCapacity', request } as const
     try {
-      const response = await callAnywhere(context, call, { preferred: segment.nodeName, signal })
+      const response = await callAnywhere(context, call, segment.nodeName)
       measured.push(capacityOf(context, { storageClass, segment, response }))
     } catch (error) {
       // Without a reachable controller service, an external provisioner is responsible.

@@ -30,7 +30,7 @@ export interface EventText {
 
 export interface ObservedClaim {
   readonly claim: PersistentVolumeClaim
-  /** The volumes of its class, and those that are reserved for it. */
+  /** The free volumes of its class, and those that are reserved for it. */
   readonly candidates: readonly PersistentVolume[]
   /** The PV in `spec.volumeName`. */
   readonly named: PersistentVolume | undefined

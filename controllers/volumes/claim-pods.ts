@@ -1,21 +1,24 @@
 /** An index of pods by PVC. */
+import { pods } from '../../lib/api/core/pod.ts'
 import { claimNamesOf } from '../../lib/api/core/volume-claims.ts'
 import type { Pod } from '../../lib/api/persisted.ts'
-import { type Informer, objectKey } from '../../lib/client/index.ts'
+import { objectKey } from '../../lib/client/index.ts'
+import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
 
 const claimIndex = 'claims'
 
-/** Keys of the claims that a pod uses. */
-export function claimKeysOf(pod: Pod): readonly string[] {
-  return claimNamesOf(pod).map((name) => objectKey(pod.metadata.namespace, name))
+/** Declares the cache and the index that `podsUsing` reads. */
+export function watchPodsByClaim(setup: ControllerSetup): void {
+  setup
+    .watch(pods)
+    .addIndex(claimIndex, (pod) => claimNamesOf(pod).map((name) => objectKey(pod.metadata.namespace, name)))
 }
 
-/** Adds the index that `podsUsing` needs. */
-export function addClaimIndex(pods: Informer<Pod>): void {
-  pods.addIndex(claimIndex, claimKeysOf)
-}
-
-/** Returns the pods that refer to the PVC with this key. */
-export function podsUsing(pods: Informer<Pod>, claimKey: string): readonly Pod[] {
-  return pods.byIndex(claimIndex, claimKey)
+/** Returns the pods that refer to the PVC with this key, and that match `where`. */
+export function podsUsing(
+  context: ControllerContext,
+  claimKey: string,
+  where?: (pod: Pod) => boolean,
+): readonly Pod[] {
+  return context.read(pods).byIndex(claimIndex, claimKey, where)
 }

@@ -20,7 +20,7 @@ import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { Node, PersistentVolumeClaim, Unsaved } from '../../lib/api/persisted.ts'
 import { volumeAttributesClasses } from '../../lib/api/storage/volume-attributes-class.ts'
 import type { SecretReference, VolumeNodeAffinity } from '../../lib/api/types.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ConfirmedContext, ControllerContext } from '../framework/controller.ts'
 import {
   callAnywhere,
   NoControllerService,
@@ -34,46 +34,45 @@ const ownPrefix = 'csi.storage.k8s.io/'
 
 type TextMap = Readonly<Record<string, string>>
 
-export function csiStorageDriver(context: ControllerContext, driver: string): StorageDriver {
+export function csiStorageDriver(context: ConfirmedContext, driver: string): StorageDriver {
   return {
     refusal: () => undefined,
     blamesNode: ({ node }, error) =>
       topologyFor(context, driver, node) !== undefined && isDriverFailure(error, 'ResourceExhausted'),
-    create: (request, signal) => create(context, driver, request, signal),
-    expand: async ({ spec = {} }, sizeBytes, signal) => {
+    create: (request) => create(context, driver, request),
+    expand: async ({ spec = {} }, sizeBytes) => {
       const { csi } = spec
       const request = {
         volumeId: csi?.volumeHandle ?? '',
         capacityRange: { requiredBytes: sizeBytes },
-        secrets: await secretOf(context, csi?.controllerExpandSecretRef, signal),
+        secrets: await secretOf(context, csi?.controllerExpandSecretRef),
         volumeCapability: volumeCapabilityOf({ ...spec, fsType: csi?.fsType }),
       }
       const call = { driver, method: 'ControllerExpandVolume', request } as const
-      const response = await callAnywhere(context, call, { signal })
+      const response = await callAnywhere(context, call)
       return {
         sizeBytes: response.capacityBytes ?? sizeBytes,
         needsNode: response.nodeExpansionRequired === true,
       }
     },
-    remove: async (volume, signal) => {
-      const storageClass = context.informer(storageClasses).get(undefined, volumeClassOf(volume))
+    remove: async (volume) => {
+      const storageClass = context.read(storageClasses).get(undefined, volumeClassOf(volume))
       const { claimRef, csi } = volume.spec ?? {}
       const names = { volume: volume.metadata.name, claim: claimRef ?? {} }
       const secret = secretReference(storageClass?.parameters, 'provisioner', names)
       const request = {
         volumeId: csi?.volumeHandle ?? '',
-        secrets: await secretOf(context, secret, signal),
+        secrets: await secretOf(context, secret),
       }
-      await callAnywhere(context, { driver, method: 'DeleteVolume', request }, { signal })
+      await callAnywhere(context, { driver, method: 'DeleteVolume', request })
     },
   }
 }
 
 async function create(
-  context: ControllerContext,
+  context: ConfirmedContext,
   driver: string,
   requested: ProvisionRequest,
-  signal: AbortSignal,
 ): Promise<ProvisionedSpec> {
   const { name, claim, storageClass, node } = requested
   // Snapshots, clones and populators are the work of the driver's own provisioner.
@@ -91,16 +90,14 @@ async function create(
     capacityRange: { requiredBytes: sizeBytes },
     volumeCapabilities: [volumeCapabilityOf({ accessModes, mountOptions, volumeMode, fsType })],
     parameters: driverParameters(parameters),
-    secrets: await secretOf(context, reference('provisioner'), signal),
+    secrets: await secretOf(context, reference('provisioner')),
     accessibilityRequirements: topologyFor(context, driver, node),
     mutableParameters:
-      attributesClass === undefined
-        ? undefined
-        : await mutableParametersOf(context, driver, attributesClass, signal),
+      attributesClass === undefined ? undefined : await mutableParametersOf(context, driver, attributesClass),
   }
   const preferred = node?.metadata.name
   const call = { driver, method: 'CreateVolume', request } as const
-  const { volume } = await callAnywhere(context, call, { preferred, signal })
+  const { volume } = await callAnywhere(context, call, preferred)
   const capacityBytes = volume.capacityBytes ?? 0
   const isLarger = capacityBytes > sizeBytes
   return {
@@ -123,14 +120,11 @@ async function create(
 
 /** @throws ApiError 404; Error if the class is another driver's */
 export async function mutableParametersOf(
-  context: ControllerContext,
+  context: ConfirmedContext,
   driver: string,
   className: string,
-  signal: AbortSignal,
 ): Promise<TextMap | undefined> {
-  const { driverName, parameters } = await context.client
-    .resource(volumeAttributesClasses)
-    .get(className, { signal })
+  const { driverName, parameters } = await context.client.resource(volumeAttributesClasses).get(className)
   if (driverName !== driver)
     throw new Error(`VolumeAttributesClass "${className}" is for the driver ${driverName}, not ${driver}`)
   return parameters
@@ -148,7 +142,7 @@ export function topologyFor(
   node: Node | undefined,
 ): CreateVolumeRequest['accessibilityRequirements'] {
   if (node === undefined) return undefined
-  const known = context.informer(csiNodes).get(undefined, node.metadata.name)
+  const known = context.read(csiNodes).get(undefined, node.metadata.name)
   const keys = known?.spec.drivers.find(({ name }) => name === driver)?.topologyKeys ?? []
   if (keys.length === 0) return undefined
   const segments = Object.fromEntries(keys.map((key) => [key, node.metadata.labels?.[key] ?? '']))
@@ -191,12 +185,11 @@ export function secretReference(
 
 /** Reads and decodes a Secret's data. @throws ApiError */
 export async function secretOf(
-  context: ControllerContext,
+  context: ConfirmedContext,
   reference: SecretReference | undefined,
-  signal: AbortSignal,
 ): Promise<TextMap | undefined> {
   if (reference?.name === undefined) return undefined
-  const secret = await context.client.resource(secrets, reference.namespace).get(reference.name, { signal })
+  const secret = await context.client.resource(secrets, reference.namespace).get(reference.name)
   return Object.fromEntries(
     Object.entries(secret.data ?? {}).map(([key, text]) => [
       key,

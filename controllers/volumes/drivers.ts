@@ -11,9 +11,8 @@ import { type CsiCall, type CsiCalls, type CsiMethod, storagePath } from '../../
 import { csiNodes } from '../../lib/api/storage/csi-node.ts'
 import type { Node, PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../lib/api/persisted.ts'
 import type { PersistentVolumeSpec } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ConfirmedContext, ControllerContext, ControllerSetup } from '../framework/controller.ts'
 
 export interface ProvisionRequest {
   /** The volume's name, which is stable across retries. */
@@ -41,13 +40,13 @@ export interface StorageDriver {
   /** Why the driver cannot provision this PVC, if it cannot. */
   readonly refusal: (request: ProvisionRequest) => string | undefined
   /** Idempotent by name. */
-  readonly create: (request: ProvisionRequest, signal: AbortSignal) => Promise<ProvisionedSpec>
+  readonly create: (request: ProvisionRequest) => Promise<ProvisionedSpec>
   /** Whether another node could avoid the error of `create`. By default, one could. */
   readonly blamesNode?: (request: ProvisionRequest, error: unknown) => boolean
   /** Makes the volume at least this large. Idempotent. */
-  readonly expand: (volume: PersistentVolume, sizeBytes: number, signal: AbortSignal) => Promise<Expanded>
+  readonly expand: (volume: PersistentVolume, sizeBytes: number) => Promise<Expanded>
   /** Idempotent. */
-  readonly remove: (volume: PersistentVolume, signal: AbortSignal) => Promise<void>
+  readonly remove: (volume: PersistentVolume) => Promise<void>
 }
 
 /** An external sidecar is responsible: the driver has its own, or no node serves its controller service. */
@@ -63,12 +62,11 @@ const callTimeoutMs = 120_000
 
 /** Calls a driver through a node's kubelet. @throws ApiError, NetworkError */
 export async function callDriver<M extends CsiMethod>(
-  client: ApiClient,
+  { client }: ConfirmedContext,
   nodeName: string,
   call: CsiCall<M>,
-  signal: AbortSignal,
 ): Promise<CsiCalls[M]['response']> {
-  const options = { signal, timeoutMs: callTimeoutMs }
+  const options = { timeoutMs: callTimeoutMs }
   const response = await client.resource(nodes).createSubresource(nodeName, storagePath, call, options)
   return trusted<CsiCalls[M]['response']>(response ?? {})
 }
@@ -80,7 +78,7 @@ export function nodesWithDriver(
   preferred: string | undefined,
 ): readonly string[] {
   const names = context
-    .informer(csiNodes)
+    .read(csiNodes)
     .list()
     .filter(({ spec }) => spec.drivers.some(({ name }) => name === driver))
     .map(({ metadata }) => metadata.name)
@@ -100,14 +98,11 @@ const sidecars: Readonly<Record<CsiMethod, string>> = {
 }
 const sidecarIndex = 'csi-sidecar'
 
-/**
- * Call this when a controller that calls drivers starts. Until a driver is registered, its work is left to
- * external sidecars, so `onRegistered` must enqueue everything that may be waiting.
- */
-export function watchDrivers(context: ControllerContext, onRegistered: () => void): void {
-  context.informer(csiNodes).onChange({ add: onRegistered, update: onRegistered })
-  context
-    .informer(pods)
+/** Declares the caches that tell where a driver runs. */
+export function watchDrivers(setup: ControllerSetup): void {
+  setup.watch(csiNodes)
+  setup
+    .watch(pods)
     .addIndex(sidecarIndex, ({ spec }) =>
       (spec?.containers ?? []).flatMap(
         ({ image = '' }) => /(csi-(?:provisioner|attacher|resizer))(?:[:@]|$)/.exec(image)?.[1] ?? [],
@@ -115,10 +110,18 @@ export function watchDrivers(context: ControllerContext, onRegistered: () => voi
     )
 }
 
+/** `confirm` for a reconcile that will call a driver, because such a call reads further caches. */
+export function confirmDriverCall(context: ControllerContext): ConfirmedContext | undefined {
+  context.read(csiNodes)
+  context.read(pods)
+  return context.confirm()
+}
+
 /** Nothing in the API ties a sidecar to its driver, but its pod names the driver, or the driver's socket. */
 export function hasOwnSidecar(context: ControllerContext, driver: string, method: CsiMethod): boolean {
   return context
-    .informer(pods)
+    .read(pods)
+    .only(isPodActive)
     .byIndex(sidecarIndex, sidecars[method])
     .some(
       (pod) =>
@@ -134,17 +137,17 @@ export function hasOwnSidecar(context: ControllerContext, driver: string, method
  * @throws the driver's error; NoControllerService
  */
 export async function callAnywhere<M extends CsiMethod>(
-  context: ControllerContext,
+  context: ConfirmedContext,
   call: CsiCall<M>,
-  options: { readonly preferred?: string | undefined; readonly signal: AbortSignal },
+  preferred?: string,
 ): Promise<CsiCalls[M]['response']> {
   if (hasOwnSidecar(context, call.driver, call.method)) throw new NoControllerService(call.driver)
   let lastError: unknown
-  for (const nodeName of nodesWithDriver(context, call.driver, options.preferred)) {
+  for (const nodeName of nodesWithDriver(context, call.driver, preferred)) {
     try {
-      return await callDriver(context.client, nodeName, call, options.signal)
+      return await callDriver(context, nodeName, call)
     } catch (error) {
-      if (error instanceof NetworkError && !options.signal.aborted) lastError = error
+      if (error instanceof NetworkError && !context.signal.aborted) lastError = error
       else if (!isNotFound(error)) throw error
     }
   }

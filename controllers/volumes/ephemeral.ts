@@ -1,7 +1,6 @@
 /**
- * Creates a PVC, owned by the pod, for each generic ephemeral volume. The name is deterministic, so a stale
- * cache cannot cause duplicates. If an unrelated PVC has that name, it is not modified and the pod stays
- * pending.
+ * Creates a PVC, owned by the pod, for each generic ephemeral volume. If an unrelated PVC has its
+ * name, that one is not modified and the pod stays pending.
  *
  * Source: KEP-1698; Kubernetes pkg/controller/volume/ephemeral.
  */
@@ -11,16 +10,10 @@ import { ephemeralClaimName, foreignClaimProblem } from '../../lib/api/core/volu
 import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import type { Named, Pod } from '../../lib/api/persisted.ts'
 import type { PersistentVolumeClaim } from '../../lib/api/types.ts'
-import { keyOf, splitKey } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import {
-  afterCreate,
-  type Controller,
-  type ControllerContext,
-  type ReconcileResult,
-} from '../framework/controller.ts'
+import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { createOnce } from '../framework/errors.ts'
-import { addClaimIndex, podsUsing } from './claim-pods.ts'
+import { existence } from '../framework/reads.ts'
 
 const component = 'ephemeral_volume'
 
@@ -48,52 +41,34 @@ export function ephemeralClaims(pod: Pod): ReadonlyMap<string, Named<PersistentV
 
 export const ephemeralVolumeController: Controller = {
   name: 'ephemeral-volume-controller',
-  start: (context) => {
-    const pods = context.informer(podResource)
-    addClaimIndex(pods)
-    const queue = context.reconciler('ephemeral-volume', {
-      reconcile: (key, signal) => reconcile(context, key, signal),
-    })
-    // A pod's volumes never change.
-    pods.onChange({
-      add: (pod) => {
-        if (pod.spec?.volumes?.some(({ ephemeral }) => ephemeral !== undefined)) queue.add(keyOf(pod))
-      },
-    })
-    context.informer(persistentVolumeClaims).onChange({
-      delete: (claim) => {
-        for (const pod of podsUsing(pods, keyOf(claim))) queue.add(keyOf(pod))
-      },
+  start: (setup) => {
+    setup.watch(persistentVolumeClaims)
+    setup.reconcileEach(podResource, {
+      name: 'ephemeral-volume',
+      when: ({ metadata, spec }) =>
+        metadata.deletionTimestamp === undefined && (spec?.volumes ?? []).some(({ ephemeral }) => ephemeral),
+      only: existence,
+      reconcile,
     })
   },
 }
 
-async function reconcile(
-  context: ControllerContext,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const { namespace, name } = splitKey(key)
-  const pod = context.informer(podResource).get(namespace, name)
-  if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return undefined
-  const recorder = context.recorder(component)
-  let result: ReconcileResult | undefined
+async function reconcile(context: ControllerContext, pod: Pod): Promise<void> {
+  const { namespace } = pod.metadata
   for (const [volume, claim] of ephemeralClaims(pod)) {
-    const known = context.informer(persistentVolumeClaims).get(namespace, claim.metadata.name)
     const fail = (problem: string) =>
-      recorder.event(pod, 'Warning', 'FailedBinding', `ephemeral volume ${volume}: ${problem}`)
-    if (known !== undefined) {
-      const problem = foreignClaimProblem(pod, known)
-      if (problem !== undefined) fail(problem)
-      continue
-    }
+      context
+        .recorder(component)
+        .event(pod, 'Warning', 'FailedBinding', `ephemeral volume ${volume}: ${problem}`)
+    const known = context.read(persistentVolumeClaims).get(namespace, claim.metadata.name)
+    const problem = known && foreignClaimProblem(pod, known)
+    if (problem !== undefined) fail(problem)
+    const claims = known ? undefined : context.confirm()?.client.resource(persistentVolumeClaims, namespace)
     try {
-      await createOnce(context.client.resource(persistentVolumeClaims, namespace).create(claim, { signal }))
-      result = afterCreate
+      if (claims) await createOnce(claims.create(claim))
     } catch (error) {
-      if (!signal.aborted) fail(`create PVC ${claim.metadata.name}: ${messageOf(error)}`)
+      if (!context.signal.aborted) fail(`create PVC ${claim.metadata.name}: ${messageOf(error)}`)
       throw error
     }
   }
-  return result
 }

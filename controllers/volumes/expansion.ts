@@ -18,69 +18,56 @@ import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import { provisionedByAnnotation, requestedStorage, storageOf } from '../../lib/api/core/volume-binding.ts'
 import { isConflict } from '../../lib/api/meta/status.ts'
 import { compareQuantities, formatQuantity, quantityOf, toWhole } from '../../lib/api/meta/quantity.ts'
-import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
-import { keyOf, splitKey } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ConfirmedContext, Controller, ControllerContext } from '../framework/controller.ts'
 import { setClaimStatus } from './binding.ts'
 import { driverFor } from './driver-choice.ts'
-import { hasOwnSidecar, NoControllerService, type StorageDriver, watchDrivers } from './drivers.ts'
+import {
+  confirmDriverCall,
+  hasOwnSidecar,
+  NoControllerService,
+  type StorageDriver,
+  watchDrivers,
+} from './drivers.ts'
 import { modifyVolume, needsModification } from './modification.ts'
 
 const component = 'volume_expand'
-const pendingIndex = 'pending-change'
 
 export const volumeExpander: Controller = {
   name: 'persistentvolume-expander-controller',
   callsOutside: true,
-  start: (context) => {
-    const claims = context.informer(persistentVolumeClaims)
-    claims.addIndex(pendingIndex, (claim) => (needsExpansion(claim) || needsModification(claim) ? [''] : []))
-    context.informer(storageClasses)
-    const queue = context.reconciler('volume-expansion', {
-      reconcile: (key, signal) => reconcile(context, key, signal),
+  start: (setup) => {
+    setup.watch(persistentVolumes)
+    watchDrivers(setup)
+    setup.reconcileEach(persistentVolumeClaims, { name: 'volume-expansion', when: needsExpansion, reconcile })
+    setup.reconcileEach(persistentVolumeClaims, {
+      name: 'volume-modification',
+      when: needsModification,
+      reconcile: modifyVolume,
     })
-    const modifications = context.reconciler('volume-modification', {
-      reconcile: (key, signal) => modifyVolume(context, key, signal),
-    })
-    const enqueue = (claim: PersistentVolumeClaim) => {
-      if (needsModification(claim)) modifications.add(keyOf(claim))
-      if (needsExpansion(claim)) queue.add(keyOf(claim))
-    }
-    claims.onChange({ add: enqueue, update: (_, claim) => enqueue(claim) })
-    // A volume, or its latest version, can reach the cache after its claim.
-    const enqueueClaimOf = ({ spec }: PersistentVolume) => {
-      const claim = claims.get(spec?.claimRef?.namespace, spec?.claimRef?.name ?? '')
-      if (claim) enqueue(claim)
-    }
-    context
-      .informer(persistentVolumes)
-      .onChange({ add: enqueueClaimOf, update: (_, one) => enqueueClaimOf(one) })
-    watchDrivers(context, () => claims.byIndex(pendingIndex, '').forEach(enqueue))
   },
 }
 
-async function reconcile(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
-  const { namespace, name } = splitKey(key)
-  const claim = context.informer(persistentVolumeClaims).get(namespace, name)
-  if (claim === undefined || !needsExpansion(claim)) return
-  const volume = context.informer(persistentVolumes).get(undefined, claim.spec?.volumeName ?? '')
+async function reconcile(unconfirmed: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
+  const volume = unconfirmed.read(persistentVolumes).get(undefined, claim.spec?.volumeName ?? '')
   if (volume === undefined || volume.spec?.claimRef?.uid !== claim.metadata.uid) return
+  const context = confirmDriverCall(unconfirmed)
+  if (!context) return
   const recorder = context.recorder(component)
   const driver = driverFor(context, volume.metadata.annotations?.[provisionedByAnnotation] ?? '')
   if (driver === undefined || hasOwnSidecar(context, volume.spec.csi?.driver ?? '', 'ControllerExpandVolume'))
     return reportExternal(context, claim)
   // Only the kubelet's filesystem expansion remains.
   if (waitsForNode(claim)) return
-  const write = (of: PersistentVolumeClaim, growth: ExpansionStage) =>
-    setClaimStatus(context, of, expansionStatus(of, growth, context.now()), signal)
+  const write = async (of: PersistentVolumeClaim, growth: ExpansionStage) =>
+    (await setClaimStatus(context, of, expansionStatus(of, growth, context.now()))) ?? of
   // A retry keeps the last error: a changed status would bring the claim back without its backoff.
   const updated = isResizing(claim) ? claim : await write(claim, { state: 'requested' })
   try {
-    await write(updated, await grow(context, { claim, volume, driver }, signal))
+    await write(updated, await grow(context, { claim, volume, driver }))
   } catch (error) {
-    signal.throwIfAborted()
+    context.signal.throwIfAborted()
     if (isConflict(error)) throw error
     if (error instanceof NoControllerService) return reportExternal(context, claim)
     const message = `resize volume "${volume.metadata.name}" failed: ${messageOf(error)}`
@@ -110,18 +97,14 @@ interface Work {
   readonly driver: StorageDriver
 }
 
-async function grow(
-  context: ControllerContext,
-  { claim, volume, driver }: Work,
-  signal: AbortSignal,
-): Promise<ExpansionStage> {
+async function grow(context: ConfirmedContext, { claim, volume, driver }: Work): Promise<ExpansionStage> {
   const wanted = requestedStorage(claim)
-  const { sizeBytes, needsNode } = await driver.expand(volume, toWhole(wanted), signal)
+  const { sizeBytes, needsNode } = await driver.expand(volume, toWhole(wanted))
   const size = sizeBytes > toWhole(wanted) ? quantityOf(sizeBytes, 'BinarySI') : wanted
   const storage = formatQuantity(size)
   if (compareQuantities(storageOf(volume.spec?.capacity), size) < 0) {
     const spec = { ...volume.spec, capacity: { ...volume.spec?.capacity, storage } }
-    await context.client.resource(persistentVolumes).update({ ...volume, spec }, { signal })
+    await context.client.resource(persistentVolumes).update({ ...volume, spec })
   }
   if (needsNode) return { state: 'waits-for-node', storage }
   context.recorder(component).event(claim, 'Normal', 'VolumeResizeSuccessful', 'Resize volume succeeded')

@@ -2,10 +2,11 @@
 import { nodes } from '../../lib/api/core/node.ts'
 import { requestedStorage } from '../../lib/api/core/volume-binding.ts'
 import { toWhole } from '../../lib/api/meta/quantity.ts'
-import { badRequest, isNotFound } from '../../lib/api/meta/status.ts'
+import { badRequest } from '../../lib/api/meta/status.ts'
 import { localPathDriver, machineLabel } from '../../lib/api/storage/csi-calls.ts'
 import type { PersistentVolumeSpec } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ConfirmedContext } from '../framework/controller.ts'
+import { existence } from '../framework/reads.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { callDriver, type StorageDriver } from './drivers.ts'
 
@@ -16,7 +17,7 @@ const hostnameLabel = 'kubernetes.io/hostname'
  * that machine can use it too, if its access mode allows that. A node may create a disk instead, and the
  * PersistentVolume then has an `fsType`.
  */
-export function localPath(client: ApiClient): StorageDriver {
+export function localPath(context: ConfirmedContext): StorageDriver {
   return {
     refusal: ({ claim, storageClass, node }) => {
       const { selector, volumeMode, dataSource, dataSourceRef } = claim.spec ?? {}
@@ -29,7 +30,7 @@ export function localPath(client: ApiClient): StorageDriver {
       if ((dataSourceRef ?? dataSource) !== undefined) return 'claim.spec.dataSource is not supported'
       return (storageClass.mountOptions ?? []).length > 0 ? 'mountOptions are not supported' : undefined
     },
-    create: async ({ name, claim, node }, signal) => {
+    create: async ({ name, claim, node }) => {
       const isShared = claim.spec?.accessModes?.some((mode) => mode.endsWith('Many'))
       const mode = isShared ? 'MULTI_NODE_MULTI_WRITER' : 'SINGLE_NODE_WRITER'
       const request = {
@@ -43,7 +44,7 @@ export function localPath(client: ApiClient): StorageDriver {
       }
       const { name: nodeName, labels } = defined(node, 'the node of a local-path volume').metadata
       const call = { driver: localPathDriver, method: 'CreateVolume', request } as const
-      const { volume } = await callDriver(client, nodeName, call, signal)
+      const { volume } = await callDriver(context, nodeName, call)
       const hostname = labels?.[hostnameLabel] ?? nodeName
       const term = (key: string, value: string) => ({
         matchExpressions: [{ key, operator: 'In', values: [value] }],
@@ -64,31 +65,20 @@ export function localPath(client: ApiClient): StorageDriver {
       // The capacity of a directory is not enforced, so there is nothing to do.
       return { sizeBytes, needsNode: false }
     },
-    remove: async ({ spec }, signal) => {
+    remove: async ({ spec }) => {
       const path = spec?.local?.path
-      const nodeName = await hostOf(client, spec, signal)
+      const nodeName = hostOf(context, spec)
       // If the node no longer exists, there is nothing to delete.
       if (path === undefined || nodeName === undefined) return
       const call = { driver: localPathDriver, method: 'DeleteVolume', request: { volumeId: path } } as const
-      await callDriver(client, nodeName, call, signal)
+      await callDriver(context, nodeName, call)
     },
   }
 }
 
 /** The node that holds a local-path volume, if it still exists. */
-async function hostOf(
-  client: ApiClient,
-  spec: PersistentVolumeSpec | undefined,
-  signal: AbortSignal,
-): Promise<string | undefined> {
+function hostOf(context: ConfirmedContext, spec: PersistentVolumeSpec | undefined): string | undefined {
   const [term] = spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []
   const hostname = term?.matchExpressions?.find(({ key }) => key === hostnameLabel)?.values?.[0]
-  if (hostname === undefined) return undefined
-  try {
-    const node = await client.resource(nodes).get(hostname, { signal })
-    return node.metadata.name
-  } catch (error) {
-    if (isNotFound(error)) return undefined
-    throw error
-  }
+  return hostname && context.read(nodes).only(existence).get(undefined, hostname)?.metadata.name
 }

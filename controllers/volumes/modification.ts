@@ -1,16 +1,14 @@
 /** Applies a bound claim's new VolumeAttributesClass through its CSI driver, as the external resizer does. */
 import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
-import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
 import { withFields } from '../../lib/api/meta/json.ts'
 import { isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import type { PersistentVolumeClaim } from '../../lib/api/persisted.ts'
 import { isDriverFailure } from '../../lib/api/storage/csi-calls.ts'
-import { splitKey } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { setClaimStatus } from './binding.ts'
 import { mutableParametersOf, secretOf } from './csi-driver.ts'
-import { callAnywhere, NoControllerService } from './drivers.ts'
+import { callAnywhere, confirmDriverCall, NoControllerService } from './drivers.ts'
 
 export function needsModification({ spec, status }: PersistentVolumeClaim): boolean {
   if (status?.phase !== 'Bound') return false
@@ -22,34 +20,33 @@ export function needsModification({ spec, status }: PersistentVolumeClaim): bool
 }
 
 export async function modifyVolume(
-  context: ControllerContext,
-  key: string,
-  signal: AbortSignal,
+  unconfirmed: ControllerContext,
+  claim: PersistentVolumeClaim,
 ): Promise<void> {
-  const { namespace, name } = splitKey(key)
-  const claim = context.informer(persistentVolumeClaims).get(namespace, name)
-  const volume = context.informer(persistentVolumes).get(undefined, claim?.spec?.volumeName ?? '')
-  if (!claim || !needsModification(claim) || volume?.spec?.claimRef?.uid !== claim.metadata.uid) return
+  const volume = unconfirmed.read(persistentVolumes).get(undefined, claim.spec?.volumeName ?? '')
+  if (volume?.spec?.claimRef?.uid !== claim.metadata.uid) return
+  const context = confirmDriverCall(unconfirmed)
+  if (!context) return
   const recorder = context.recorder('volume_modify')
   const target = claim.spec?.volumeAttributesClassName
   const write = (fields: PersistentVolumeClaim['status']) =>
-    setClaimStatus(context, claim, withFields(claim.status ?? {}, fields ?? {}), signal)
+    setClaimStatus(context, claim, withFields(claim.status ?? {}, fields ?? {}))
   const { csi } = volume.spec
   if (!target) return void (await write({ modifyVolumeStatus: undefined }))
   if (!csi) return recorder.event(claim, 'Warning', 'VolumeModifyFailed', 'only CSI volumes have attributes')
   try {
     const request = {
       volumeId: csi.volumeHandle,
-      secrets: await secretOf(context, csi.controllerExpandSecretRef, signal),
-      mutableParameters: await mutableParametersOf(context, csi.driver, target, signal),
+      secrets: await secretOf(context, csi.controllerExpandSecretRef),
+      mutableParameters: await mutableParametersOf(context, csi.driver, target),
     }
-    await callAnywhere(context, { driver: csi.driver, method: 'ControllerModifyVolume', request }, { signal })
+    await callAnywhere(context, { driver: csi.driver, method: 'ControllerModifyVolume', request })
     const spec = { ...volume.spec, volumeAttributesClassName: target }
-    await context.client.resource(persistentVolumes).update({ ...volume, spec }, { signal })
+    await context.client.resource(persistentVolumes).update({ ...volume, spec })
     await write({ currentVolumeAttributesClassName: target, modifyVolumeStatus: undefined })
     recorder.event(claim, 'Normal', 'VolumeModifySuccessful', `The volume has the attributes of "${target}"`)
   } catch (error) {
-    if (signal.aborted || isConflict(error)) throw error
+    if (context.signal.aborted || isConflict(error)) throw error
     if (error instanceof NoControllerService)
       return recorder.event(
         claim,

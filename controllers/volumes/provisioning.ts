@@ -10,29 +10,21 @@ import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import {
   boundByControllerAnnotation,
   claimClassOf,
-  hasAnnotation,
   noProvisioner,
   provisionedByAnnotation,
   provisionerAnnotations,
   selectedNodeAnnotation,
-  waitsForConsumer,
   withAnnotation,
 } from '../../lib/api/core/volume-binding.ts'
 import { withFields } from '../../lib/api/meta/json.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
-import type {
-  PersistentVolume,
-  PersistentVolumeClaim,
-  StorageClass,
-  Unsaved,
-} from '../../lib/api/persisted.ts'
-import { splitKey } from '../../lib/client/index.ts'
-import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import type { Node, PersistentVolume, PersistentVolumeClaim, Unsaved } from '../../lib/api/persisted.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ConfirmedContext, ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { driverFor } from './driver-choice.ts'
 import {
+  confirmDriverCall,
   NoControllerService,
   type ProvisionedSpec,
   type ProvisionRequest,
@@ -44,32 +36,34 @@ export const storageFinalizer = 'external-provisioner.volume.kubernetes.io/final
 const component = 'persistentvolume-controller'
 
 /**
- * Provisions a volume for the PVC if it still needs one.
+ * Provisions a volume for a PVC whose plan asks for that.
  * @throws ApiError or NetworkError, which cause a retry
  */
-export async function provision(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
-  const { namespace, name } = splitKey(key)
-  const claim = context.informer(persistentVolumeClaims).get(namespace, name)
-  if (claim === undefined || (claim.spec?.volumeName ?? '') !== '') return
-  if (claim.metadata.deletionTimestamp !== undefined) return
+export async function provision(unconfirmed: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
+  if (unconfirmed.read(persistentVolumes).get(undefined, volumeNameOf(claim))) return
   const className = claimClassOf(claim)
-  const storageClass = context.informer(storageClasses).get(undefined, className)
+  const storageClass = unconfirmed.read(storageClasses).get(undefined, className)
+  const nodeName = claim.metadata.annotations?.[selectedNodeAnnotation]
+  const labelsOf = ({ metadata }: Node) => metadata.labels ?? {}
+  const node =
+    nodeName === undefined ? undefined : unconfirmed.read(nodes).only(labelsOf).get(undefined, nodeName)
+  const context = confirmDriverCall(unconfirmed)
+  if (!context) return
   const recorder = context.recorder(component)
   const fail = (message: string) => recorder.event(claim, 'Warning', 'ProvisioningFailed', message)
   if (storageClass === undefined) return fail(`storageclass.storage.k8s.io "${className}" not found`)
-  // A failed attempt clears the selected node, so its retry must wait for the scheduler.
-  if (waitsForConsumer(storageClass) && !hasAnnotation(claim, selectedNodeAnnotation)) return
   const { provisioner } = storageClass
   if (provisioner === noProvisioner)
     return fail(
       `no volume matches, and class "${className}" cannot provision one: its provisioner is ${noProvisioner}`,
     )
   if (provisioner.startsWith('kubernetes.io/')) return fail(`no volume plugin matched name: ${provisioner}`)
-  const annotated = await noteProvisioner(context, claim, provisioner, signal)
+  // The new annotation queues the PVC again.
+  if (await noteProvisioner(context, claim, provisioner)) return
   const driver = driverFor(context, provisioner)
   try {
-    if (driver !== undefined)
-      return await makeVolume(context, { claim: annotated, storageClass, driver }, signal)
+    if (driver)
+      return await makeVolume(context, driver, { name: volumeNameOf(claim), claim, storageClass, node })
   } catch (error) {
     if (!(error instanceof NoControllerService)) throw error
   }
@@ -77,58 +71,52 @@ export async function provision(context: ControllerContext, key: string, signal:
   recorder.event(claim, 'Normal', 'ExternalProvisioning', message)
 }
 
-/** External provisioners look for this annotation. */
+function volumeNameOf({ metadata }: PersistentVolumeClaim): string {
+  return `pvc-${metadata.uid}`
+}
+
+/** External provisioners look for this annotation. Returns whether it was missing. */
 async function noteProvisioner(
-  context: ControllerContext,
+  { client }: ConfirmedContext,
   claim: PersistentVolumeClaim,
   provisioner: string,
-  signal: AbortSignal,
-): Promise<PersistentVolumeClaim> {
+): Promise<boolean> {
   let annotated = claim
   for (const key of provisionerAnnotations) annotated = withAnnotation(annotated, key, provisioner)
-  if (annotated === claim) return claim
-  return await context.client
-    .resource(persistentVolumeClaims, claim.metadata.namespace)
-    .update(annotated, { signal })
+  if (annotated !== claim)
+    await client.resource(persistentVolumeClaims, claim.metadata.namespace).update(annotated)
+  return annotated !== claim
 }
 
-interface Work {
-  readonly claim: PersistentVolumeClaim
-  readonly storageClass: StorageClass
-  readonly driver: StorageDriver
-}
-
-async function makeVolume(context: ControllerContext, work: Work, signal: AbortSignal): Promise<void> {
-  const { claim, storageClass, driver } = work
+async function makeVolume(
+  context: ConfirmedContext,
+  driver: StorageDriver,
+  request: ProvisionRequest,
+): Promise<void> {
+  const { claim, storageClass, node } = request
   const recorder = context.recorder(component)
   const nodeName = claim.metadata.annotations?.[selectedNodeAnnotation]
-  const node = nodeName === undefined ? undefined : context.informer(nodes).get(undefined, nodeName)
-  const request: ProvisionRequest = { name: `pvc-${claim.metadata.uid}`, claim, storageClass, node }
-  // A live read, because the cache may not show the PV from the previous sync.
-  const live = await ignoreNotFound(context.client.resource(persistentVolumes).get(request.name, { signal }))
-  sometimes('volumes: a live read finds a volume already provisioned', live !== undefined)
-  if (live) return
   const describe = (problem: string) =>
     `Failed to provision volume with StorageClass "${storageClass.metadata.name}": ${problem}`
   const refusal =
     nodeName !== undefined && node === undefined ? `node "${nodeName}" not found` : driver.refusal(request)
   if (refusal !== undefined) {
     recorder.event(claim, 'Warning', 'ProvisioningFailed', describe(refusal))
-    await requestRescheduling(context, claim, signal)
+    await requestRescheduling(context, claim)
     return
   }
   let spec: ProvisionedSpec
   try {
-    spec = await driver.create(request, signal)
+    spec = await driver.create(request)
   } catch (error) {
-    signal.throwIfAborted()
+    context.signal.throwIfAborted()
     if (error instanceof NoControllerService) throw error
     recorder.event(claim, 'Warning', 'ProvisioningFailed', describe(messageOf(error)))
-    if (driver.blamesNode?.(request, error) ?? true) await requestRescheduling(context, claim, signal)
+    if (driver.blamesNode?.(request, error) ?? true) await requestRescheduling(context, claim)
     throw error
   }
   const volume = volumeFrom(request, spec)
-  await createOnce(context.client.resource(persistentVolumes).create(volume, { signal }))
+  await createOnce(context.client.resource(persistentVolumes).create(volume))
   const message = `Successfully provisioned volume ${request.name}`
   recorder.event(claim, 'Normal', 'ProvisioningSucceeded', message)
 }
@@ -171,15 +159,11 @@ export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): Un
 }
 
 /** Removing the selected-node annotation makes the scheduler choose again. */
-async function requestRescheduling(
-  context: ControllerContext,
-  claim: PersistentVolumeClaim,
-  signal: AbortSignal,
-): Promise<void> {
+async function requestRescheduling(context: ConfirmedContext, claim: PersistentVolumeClaim): Promise<void> {
   const free = withAnnotation(claim, selectedNodeAnnotation, undefined)
   if (free === claim) return
   const claims = context.client.resource(persistentVolumeClaims, claim.metadata.namespace)
-  await ignoreNotFound(claims.update(free, { signal }))
+  await ignoreNotFound(claims.update(free))
 }
 
 /**
@@ -187,35 +171,34 @@ async function requestRescheduling(
  * @throws ApiError or NetworkError if the driver fails
  */
 export async function removeStorage(
-  context: ControllerContext,
+  unconfirmed: ControllerContext,
   volume: PersistentVolume,
-  signal: AbortSignal,
 ): Promise<string | undefined> {
-  const provisioner = volume.metadata.annotations?.[provisionedByAnnotation]
+  const { annotations, finalizers = [], deletionTimestamp } = volume.metadata
+  const provisioner = annotations?.[provisionedByAnnotation]
   // An external provisioner decides about any CSI volume.
   if (provisioner === undefined)
     return volume.spec?.csi ? undefined : 'it was not dynamically provisioned, so no driver can delete it'
-  const driver = driverFor(context, provisioner)
-  // An external provisioner deletes its own volumes when it sees the Released phase.
-  if (driver === undefined) return undefined
-  const volumes = context.client.resource(persistentVolumes)
-  const { name, uid } = volume.metadata
-  // A live read, because the cache may not show the deletion from the previous sync.
-  const live = await ignoreNotFound(volumes.get(name, { signal }))
-  sometimes('volumes: a live read finds a volume already deleted', live?.metadata.uid !== uid)
-  if (live === undefined || live.metadata.uid !== uid) return undefined
-  const { finalizers = [], deletionTimestamp } = live.metadata
   const isHeld = finalizers.includes(storageFinalizer)
   if (deletionTimestamp !== undefined && !isHeld) return undefined
+  // The drivers look up the volume's node or class.
+  unconfirmed.read(nodes)
+  unconfirmed.read(storageClasses)
+  const context = confirmDriverCall(unconfirmed)
+  // An external provisioner deletes its own volumes when it sees the Released phase.
+  const driver = context && driverFor(context, provisioner)
+  if (!driver) return undefined
   try {
-    await driver.remove(live, signal)
+    await driver.remove(volume)
   } catch (error) {
     if (error instanceof NoControllerService) return undefined
     throw error
   }
   const left = finalizers.filter((one) => one !== storageFinalizer)
-  const free = { ...live, metadata: withFields(live.metadata, { finalizers: left }) }
-  if (isHeld) await ignoreNotFound(volumes.update(free, { signal }))
-  await ignoreNotFound(volumes.delete(name, { preconditions: { uid }, signal }))
+  const free = { ...volume, metadata: withFields(volume.metadata, { finalizers: left }) }
+  const latest = isHeld
+    ? await ignoreNotFound(context.client.resource(persistentVolumes).update(free))
+    : volume
+  if (latest && !deletionTimestamp) await ignoreNotFound(context.delete(persistentVolumes, latest))
   return undefined
 }

@@ -16,7 +16,7 @@ import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/pers
 
 export interface ObservedVolume {
   readonly volume: PersistentVolume
-  /** The PVC with the uid in `claimRef`; undefined if its deletion is confirmed. */
+  /** The PVC with the uid in `claimRef`; undefined if there is none. */
   readonly claim: PersistentVolumeClaim | undefined
 }
 

@@ -230,7 +230,7 @@ t.test("a built-in controller's page shows what its watch had not delivered", { 
   const items = [1n, 2n, 3n, 4n].map((seed) => ({
     scenario: controllersLayer.scenarioOf(seed, 'deployments'),
   }))
-  await openPlanted('a-replicaset-ignores-its-expectations', items)
+  await openPlanted('a-replicaset-trusts-its-cached-pods', items)
   t.match(
     await page.textContent('#findings'),
     /The rule\. A ReplicaSet.*suspect step\. replicaset-controller on c\d \w+ Pod/,

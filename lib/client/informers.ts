@@ -29,6 +29,8 @@ export interface Informers {
   start(): void
   /** Each started informer counts as not synced until it includes every write that preceded this call. */
   catchUp(): void
+  /** `SharedInformer.current` for all informers. */
+  current(signal: AbortSignal): Promise<void>
   /** Resolves when `only`, or else all informers, have synced. @throws the signal's reason */
   waitForSync(signal?: AbortSignal, only?: ReadonlySet<Syncing>): Promise<void>
   /** Describes one of `only`, or else of all informers, whose lists or watches keep failing. */
@@ -43,7 +45,10 @@ export function createInformers(
   client: ApiClient,
   tasks: TaskGroup,
 ): Informers {
-  const byName = new Map<string, Pick<ReflectedCache<ApiObject>, 'hasSynced' | 'sync' | 'stall'>>()
+  const byName = new Map<
+    string,
+    Pick<ReflectedCache<ApiObject>, 'hasSynced' | 'sync' | 'stall' | 'current'>
+  >()
   const among = (only?: ReadonlySet<Syncing>) =>
     [...byName.values()].filter((each) => only?.has(each) ?? true)
   const waiters = new Set<() => void>()
@@ -78,6 +83,7 @@ export function createInformers(
     catchUp: () => {
       if (isStarted) for (const informer of among()) informer.sync()
     },
+    current: async (signal) => void (await Promise.all(among().map((each) => each.current(signal)))),
     stall: (only, degree) =>
       among(only)
         .map((each) => each.stall(degree))

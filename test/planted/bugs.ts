@@ -1,4 +1,5 @@
 /** All planted bugs. `mutants/` generates many more, but no nightly run checks those. */
+import { barrierBugs } from './barrier-bugs.ts'
 import { etcdBugs } from './etcd-bugs.ts'
 import { claimBugs, lifeBugs } from './life-bugs.ts'
 import { operationsBugs } from './operations-bugs.ts'
@@ -13,6 +14,7 @@ export const bugs: readonly Bug[] = [
     ...patch,
     layers: layersOf(patch),
   })),
+  ...barrierBugs.map((patch) => ({ ...patch, layers: ['controllers'] })),
   ...claimBugs.map((patch) => ({ ...patch, layers: ['commands'] })),
   ...lifeBugs.map((patch) => ({ ...patch, layers: ['life'] })),
 ]

@@ -17,7 +17,7 @@ export const lifeBugs: readonly Patch[] = [
   {
     name: 'a-cleanup-frees-the-address-of-a-running-pod',
     file: 'kubelet/network/cni-network.ts',
-    find: 'if (this.#read(id) === undefined) files.remove(',
+    find: 'if (!isInUse) files.remove(',
     replace: 'files.remove(',
   },
   {

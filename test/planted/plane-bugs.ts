@@ -66,14 +66,8 @@ export const planeBugs: readonly Patch[] = [
   {
     name: 'a-statefulset-deletes-by-force',
     file: 'controllers/statefulset/controller.ts',
-    find: '{ preconditions: { uid }, signal }',
-    replace: '{ preconditions: { uid }, signal, gracePeriodSeconds: 0 }',
-  },
-  {
-    name: 'a-replicaset-ignores-its-expectations',
-    file: 'controllers/replicaset.ts',
-    find: 'expectations.isSatisfied(object.metadata.uid)',
-    replace: 'true',
+    find: 'context.delete(podResource, pod)',
+    replace: 'context.delete(podResource, pod, { gracePeriodSeconds: 0 })',
   },
   {
     name: 'a-controller-reacts-to-its-own-write-forever',
@@ -95,8 +89,8 @@ export const planeBugs: readonly Patch[] = [
   },
   {
     name: 'the-collector-orphans-only-cached-dependents',
-    file: 'controllers/garbage-collector/controller.ts',
-    find: 'listDependents(context, namespace)',
+    file: 'controllers/garbage-collector/orphaning.ts',
+    find: 'collector.listDependents(namespace)',
     replace: 'Promise.resolve({ byOwner: new Map(), unreadable: [] })',
   },
   {

@@ -1,0 +1,153 @@
+/**
+ * Records what a reconcile reads from a cache, and wakes its key when that changes.
+ *
+ * A read names a set of objects: those with one key, in one namespace, with one value in an index, or all.
+ * A change concerns the read if the object is in that set before or after it, so absences count too.
+ * Source: Istio's krt.
+ */
+import { deepEqual } from '../../lib/api/meta/json.ts'
+import {
+  type ApiObject,
+  type IndexFunction,
+  type Informer,
+  keyOf,
+  objectKey,
+} from '../../lib/client/index.ts'
+
+/** With `where`, a method returns only the objects that match, and no other object wakes the key. */
+export interface CacheView<T> {
+  get(namespace: string | undefined, name: string): T | undefined
+  list(namespace?: string, where?: (object: T) => boolean): readonly T[]
+  byIndex(index: string, value: string, where?: (object: T) => boolean): readonly T[]
+  /**
+   * The same cache, for a reader that depends only on this part of each object. An absent object has the part
+   * undefined. Use it where the other changes would cause too many reconciles.
+   */
+  only(part: (object: T) => unknown): CacheView<T>
+}
+
+/** For `only`: creations and deletions wake the key, and updates do not. */
+export const existence = ({ metadata }: ApiObject): unknown => metadata.uid
+/** For `only`: no change wakes the key. */
+export const nothing = (): undefined => undefined
+
+/** The reads of one key's last reconcile. */
+export class Reader {
+  readonly wake: () => void
+  #removals: (() => void)[] = []
+
+  constructor(wake: () => void) {
+    this.wake = wake
+  }
+
+  onClear(remove: () => void): void {
+    this.#removals.push(remove)
+  }
+
+  clear(): void {
+    for (const remove of this.#removals) remove()
+    this.#removals = []
+  }
+}
+
+interface Read<T> {
+  readonly reader: Reader
+  readonly where: ((object: T) => boolean) | undefined
+  readonly part: ((object: T) => unknown) | undefined
+}
+
+/** One way to name sets of objects, and the reads of each set. */
+interface Grouping<T> {
+  readonly namesOf: IndexFunction<T>
+  readonly reads: Map<string, Read<T>[]>
+}
+
+/** The readers of one cache, among all controllers. */
+export class CacheReaders<T extends ApiObject> {
+  readonly #cache: Informer<T>
+  readonly #byKey = groupingBy<T>((object) => [keyOf(object)])
+  /** The empty name stands for all objects. */
+  readonly #byNamespace = groupingBy<T>(({ metadata }) =>
+    metadata.namespace ? [metadata.namespace, ''] : [''],
+  )
+  readonly #byIndex = new Map<string, Grouping<T>>()
+
+  constructor(cache: Informer<T>) {
+    this.#cache = cache
+    cache.onChange({
+      add: (object) => this.#wake(undefined, object),
+      update: (before, after) => this.#wake(before, after),
+      delete: (object) => this.#wake(object, undefined),
+    })
+  }
+
+  addIndex(name: string, valuesOf: IndexFunction<T>): void {
+    this.#cache.addIndex(name, valuesOf)
+    if (!this.#byIndex.has(name)) this.#byIndex.set(name, groupingBy(valuesOf))
+  }
+
+  /** Without a reader, nothing is recorded. */
+  viewFor(reader: Reader | undefined, part?: (object: T) => unknown): CacheView<T> {
+    const isRecorded = reader !== undefined && part !== nothing
+    const select = (
+      objects: readonly T[],
+      grouping: Grouping<T> | undefined,
+      name: string,
+      where: Read<T>['where'],
+    ): readonly T[] => {
+      if (isRecorded && grouping) record(grouping, name, { reader, where, part })
+      return where ? objects.filter(where) : objects
+    }
+    return {
+      get: (namespace, name) => {
+        if (isRecorded) record(this.#byKey, objectKey(namespace, name), { reader, where: undefined, part })
+        return this.#cache.get(namespace, name)
+      },
+      list: (namespace, where) =>
+        select(this.#cache.list(namespace), this.#byNamespace, namespace ?? '', where),
+      byIndex: (index, value, where) =>
+        select(this.#cache.byIndex(index, value), this.#byIndex.get(index), value, where),
+      only: (narrower) => this.viewFor(reader, narrower),
+    }
+  }
+
+  #wake(before: T | undefined, after: T | undefined): void {
+    wakeIn(this.#byKey, before, after)
+    wakeIn(this.#byNamespace, before, after)
+    for (const grouping of this.#byIndex.values()) wakeIn(grouping, before, after)
+  }
+}
+
+function groupingBy<T>(namesOf: IndexFunction<T>): Grouping<T> {
+  return { namesOf, reads: new Map() }
+}
+
+function record<T>({ reads }: Grouping<T>, name: string, read: Read<T>): void {
+  const known = reads.get(name) ?? []
+  const last = known.at(-1)
+  // A plan may look up the same node for each of a thousand pods.
+  if (last?.reader === read.reader && last.where === read.where && last.part === read.part) return
+  known.push(read)
+  reads.set(name, known)
+  read.reader.onClear(() => {
+    known.splice(known.indexOf(read), 1)
+    if (known.length === 0) reads.delete(name)
+  })
+}
+
+function wakeIn<T>({ namesOf, reads }: Grouping<T>, before: T | undefined, after: T | undefined): void {
+  if (reads.size === 0) return
+  const [left, entered] = [before ? namesOf(before) : [], after ? namesOf(after) : []]
+  for (const name of new Set([...left, ...entered])) {
+    const [was, is] = [left.includes(name) ? before : undefined, entered.includes(name) ? after : undefined]
+    for (const read of reads.get(name) ?? []) if (isConcerned(read, was, is)) read.reader.wake()
+  }
+}
+
+function isConcerned<T>({ where, part }: Read<T>, before: T | undefined, after: T | undefined): boolean {
+  const [was, is] = [before, after].map((object) =>
+    object && (!where || where(object)) ? object : undefined,
+  )
+  if (!was && !is) return false
+  return !part || !deepEqual(was && part(was), is && part(is))
+}

@@ -1,0 +1,150 @@
+/** The loops that run a controller's reconciles: the workers of a queue, and periodic tasks. */
+import {
+  ApiError,
+  isAlreadyExists,
+  isConflict,
+  isNamespaceTerminating,
+  isNotFound,
+} from '../../lib/api/meta/status.ts'
+import type { WorkQueue } from '../../lib/client/index.ts'
+import { AssertionFailed, messageOf } from '../../lib/platform/assert.ts'
+import { withAnySignal } from '../../lib/platform/async/signals.ts'
+import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
+import { pollingClock, sleep } from '../../lib/platform/clock.ts'
+import { NetworkError } from '../../lib/platform/network.ts'
+import { StallRecord } from '../../lib/platform/timeouts/liveness.ts'
+import type { ControllerContext, ControllerPlatform, KeyReconciler } from './controller.ts'
+import { Decider, type DeciderOptions, type KeyState } from './decider.ts'
+import { KeyRateLimiter } from './key-rate-limiter.ts'
+import { Reader } from './reads.ts'
+
+const workersDefault = 5
+/** A task with a longer period waits for objects to age, and not for them to change. */
+const pollPeriodMsMax = 60_000
+
+export interface LoopOptions extends DeciderOptions {
+  readonly tasks: TaskGroup
+  /** Receives each `ReconcileResult.wait`, by queue and key. */
+  readonly waits: Map<string, StallRecord>
+}
+
+interface QueuedKey extends KeyState {
+  /** What `memory` is about. A new object with the same name does not inherit it. */
+  subject: string | undefined
+}
+
+export class QueueWorkers {
+  readonly #options: LoopOptions
+  readonly #queue: WorkQueue
+  readonly #reconciler: KeyReconciler
+  readonly #states = new Map<string, QueuedKey>()
+
+  constructor(options: LoopOptions, queue: WorkQueue, reconciler: KeyReconciler) {
+    this.#options = options
+    this.#queue = queue
+    this.#reconciler = reconciler
+  }
+
+  start(): void {
+    const { name, workers = workersDefault } = this.#reconciler
+    const limiter = new KeyRateLimiter(this.#options.environment.platform.clock)
+    for (let worker = 0; worker < workers; worker += 1) {
+      runDecider(this.#options, `${name} worker ${worker}`, async (decider, signal) => {
+        for (;;) {
+          const key = await this.#queue.next()
+          if (key === undefined || signal.aborted) return
+          const waitMs = limiter.admit(key)
+          if (waitMs === 0) await this.#work(decider, key, signal)
+          else this.#queue.addAfter(key, waitMs)
+          this.#queue.done(key)
+        }
+      })
+    }
+  }
+
+  /** Reconciles one key, then forgets it, requeues it, or retries it with backoff. */
+  async #work(decider: Decider, key: string, signal: AbortSignal): Promise<void> {
+    const { name, reconcile, sources } = this.#reconciler
+    const queue = this.#queue
+    const state = this.#states.get(key) ?? newState(new Reader(() => queue.add(key)))
+    this.#states.set(key, state)
+    try {
+      const { wait, requeueAfterMs } = await decider.decide(state, (context) => {
+        const subject = sources[0]?.find(key)
+        if (subject !== state.subject) state.memory.clear()
+        state.subject = subject
+        return reconcile(context, key)
+      })
+      this.#noteWait(key, wait)
+      if (wait && requeueAfterMs === undefined) return queue.addRateLimited(key)
+      queue.forget(key)
+      if (requeueAfterMs !== undefined) return queue.addAfter(key, requeueAfterMs)
+      if (sources.some((source) => source.find(key) !== undefined)) return
+      if (sources.length > 0) queue.cancelDelay(key)
+      state.reader?.clear()
+      this.#states.delete(key)
+    } catch (error) {
+      if (signal.aborted) return
+      report(this.#options.environment.platform, name, key, error)
+      queue.addRateLimited(key)
+    }
+  }
+
+  #noteWait(key: string, wait: string | undefined): void {
+    const { waits, environment } = this.#options
+    const id = `${this.#reconciler.name} ${key}`
+    if (wait === undefined) return void waits.delete(id)
+    const record = waits.get(id) ?? new StallRecord(environment.platform.clock)
+    record.failed(wait)
+    waits.set(id, record)
+  }
+}
+
+export function runPeriodically(
+  options: LoopOptions,
+  { name, periodMs }: { readonly name: string; readonly periodMs: number },
+  task: (context: ControllerContext) => Promise<void>,
+): void {
+  const { platform } = options.environment
+  const clock = periodMs < pollPeriodMsMax ? pollingClock(platform.clock) : platform.clock
+  const state = newState(undefined)
+  runDecider(options, name, async (decider, signal) => {
+    while (!signal.aborted) {
+      await decider.decide(state, task).catch((error: unknown) => {
+        if (!signal.aborted) report(platform, name, '', error)
+      })
+      await sleep(clock, periodMs, signal).catch(() => {})
+    }
+  })
+}
+
+function newState(reader: Reader | undefined): QueuedKey {
+  return { reader, memory: new Map(), subject: undefined }
+}
+
+function runDecider(
+  options: LoopOptions,
+  name: string,
+  loop: (decider: Decider, signal: AbortSignal) => Promise<void>,
+): void {
+  options.tasks.run(name, (shared) => withAnySignal([shared], (own) => loop(new Decider(options, own), own)))
+}
+
+/**
+ * A failed assertion stops the process, and a standby takes over. Any other error may be due to one object,
+ * which must not stop the work on all others.
+ */
+function report(platform: ControllerPlatform, controller: string, key: string, error: unknown): void {
+  if (error instanceof AssertionFailed) return platform.fatal(error)
+  const fields = { controller, key, error: messageOf(error) }
+  if (isConflict(error) || isNotFound(error) || isAlreadyExists(error) || isNamespaceTerminating(error)) {
+    platform.log.debug('reconcile again', fields)
+  } else if (error instanceof ApiError || error instanceof NetworkError) {
+    platform.log.warn('reconcile failed', fields)
+  } else {
+    platform.log.error('reconcile failed unexpectedly', {
+      ...fields,
+      stack: error instanceof Error ? error.stack : undefined,
+    })
+  }
+}

@@ -1,0 +1,68 @@
+/** Bugs in the controllers' framework: a missing barrier, a missing precondition or a lost wake-up. */
+import type { Patch } from '../../harness/sim/search/patch.ts'
+
+/** `confirm` succeeds for these controllers although their caches of these resources have not caught up. */
+function withoutBarrier(name: string, controllers: RegExp, resources: RegExp): Patch {
+  const lagging = '{ ...cache, informer: (cache.lagging ??= { current: async () => {} }) }'
+  return {
+    name,
+    file: 'controllers/framework/context.ts',
+    find: 'setup.watch for them`, ) return cache',
+    replace: `setup.watch for them\`); return ${controllers}.test(name) && ${resources}.test(resource.resource) ? ${lagging} : cache`,
+  }
+}
+
+export const barrierBugs: readonly Patch[] = [
+  // Kubernetes issue 42639.
+  withoutBarrier('an-adoption-trusts-the-cached-owner', /^replica/, /^replica/),
+  withoutBarrier(
+    'an-adoption-takes-a-successor-for-the-owner',
+    /^(deployment|statefulset|daemonset|job)-/,
+    /^(deployments|statefulsets|daemonsets|jobs)$/,
+  ),
+  withoutBarrier('a-replicaset-trusts-its-cached-pods', /^replicaset-/, /^pods$/),
+  withoutBarrier('a-job-trusts-its-cached-pods', /^job-/, /^pods$/),
+  withoutBarrier('a-daemonset-trusts-its-cached-pods', /^daemonset-/, /^pods$/),
+  withoutBarrier('a-cronjob-trusts-its-cached-status', /^cronjob-/, /^cronjobs$/),
+  withoutBarrier('a-cronjob-takes-an-uncached-job-for-deleted', /^cronjob-/, /^jobs$/),
+  withoutBarrier('a-device-is-freed-because-its-pod-is-uncached', /^resourceclaim-/, /^pods$/),
+  withoutBarrier('endpoints-are-deleted-because-their-service-is-uncached', /^endpoints-/, /^services$/),
+  withoutBarrier(
+    'a-token-is-deleted-because-its-account-is-uncached',
+    /^serviceaccount-token-/,
+    /^serviceaccounts$/,
+  ),
+  withoutBarrier(
+    'a-volume-is-released-because-its-claim-is-uncached',
+    /-binder-/,
+    /^persistentvolumeclaims$/,
+  ),
+  withoutBarrier('a-volume-is-deleted-by-its-cached-policy', /-binder-/, /^persistentvolumes$/),
+  withoutBarrier('a-claim-is-released-because-its-pod-is-uncached', /claim-protection-/, /^pods$/),
+  withoutBarrier('an-uncached-attachment-is-overlooked', /-attach-detach-/, /^volumeattachments$/),
+  withoutBarrier('a-quota-is-recounted-from-stale-caches', /^resourcequota-/, /^(?!resourcequotas)/),
+  withoutBarrier('the-pod-collector-trusts-its-cache-of-nodes', /^pod-garbage-/, /^nodes$/),
+  withoutBarrier('a-node-is-marked-by-its-cached-lease', /^node-lifecycle-/, /^leases$/),
+  {
+    // Both guards must go: the barrier, and the version in the deletion.
+    name: 'a-job-expires-by-its-cached-ttl',
+    file: 'controllers/ttl-after-finished.ts',
+    find: 'async function reconcile(context: ControllerContext, job: Job): Promise<ReconcileResult | void> {',
+    replace: `async function reconcile(context, job) {
+      const kept = context.memory(Object)
+      if (expiryMs(job) <= context.nowMs()) kept.job ??= { ...job, metadata: { ...job.metadata, resourceVersion: undefined } }
+      job = kept.job ?? job`,
+  },
+  {
+    name: 'a-deletion-ignores-the-judged-version',
+    file: 'controllers/framework/clients.ts',
+    find: 'preconditions: { uid, resourceVersion }',
+    replace: 'preconditions: { uid }',
+  },
+  {
+    name: 'a-deleted-object-wakes-no-reader',
+    file: 'controllers/framework/reads.ts',
+    find: 'this.#wake(object, undefined)',
+    replace: '{}',
+  },
+]
