@@ -33,7 +33,7 @@ export interface ClusterView {
 export function watchCluster(
   client: ApiClient,
   { informers, tasks }: { readonly informers: Informers; readonly tasks: TaskGroup },
-  options: Omit<CoreOptions, 'listers' | 'findPod'>,
+  options: Omit<CoreOptions, 'listers' | 'findPod' | 'updateCaches'>,
 ): ClusterView {
   const { features = defaultFeatures, platform } = options
   const view = features.gates.DynamicResourceAllocation
@@ -79,6 +79,7 @@ export function watchCluster(
         ...options,
         listers,
         findPod: (namespace, name) => sources.pods.get(namespace, name),
+        updateCaches: (ending) => informers.current(ending),
       })
       const detach = feedCore(core, sources)
       try {

@@ -34,8 +34,11 @@ export interface SchedulerApi {
   /** Reads the pod from the API server. */
   get(pod: PodInfo, signal: AbortSignal): Promise<Pod>
   patchStatus(pod: PodInfo, change: StatusChange, signal: AbortSignal): Promise<void>
-  /** Deletes the pod with this uid, using its own grace period. */
-  remove(pod: PodInfo, signal: AbortSignal): Promise<void>
+  /**
+   * Sets the condition, and then deletes the pod with its own grace period.
+   * @throws Conflict if it is not in this version, or changes between the two
+   */
+  remove(pod: PodInfo, condition: PodCondition | undefined, signal: AbortSignal): Promise<void>
   /** Updates a volume, conditional on its resourceVersion. @throws Conflict */
   updateVolume(volume: PersistentVolume, signal: AbortSignal): Promise<void>
   /** Updates a claim, conditional on its resourceVersion. @throws Conflict */
@@ -63,9 +66,15 @@ export function createSchedulerApi(
     },
     get: (pod, signal) => client.resource(pods, pod.namespace).get(pod.name, { signal }),
     patchStatus: (pod, change, signal) => patchStatus(client, pod, change, signal),
-    async remove(pod, signal) {
-      const options = { preconditions: { uid: pod.uid }, signal }
-      await client.resource(pods, pod.namespace).delete(pod.name, options)
+    async remove({ pod, name, namespace, uid }, condition, signal) {
+      const resource = client.resource(pods, namespace)
+      const patch = {
+        metadata: { resourceVersion: pod.metadata.resourceVersion },
+        status: { conditions: [condition] },
+      }
+      const options = { type: 'strategic', subresource: 'status', signal } as const
+      const { resourceVersion } = (condition ? await resource.patch(name, patch, options) : pod).metadata
+      await resource.delete(name, { preconditions: { uid, resourceVersion }, signal })
     },
     async updateVolume(volume, signal) {
       await client.resource(persistentVolumes).update(volume, { signal })

@@ -198,6 +198,20 @@ void t.test('a refused deletion of a victim is repeated once a second', async (t
   t.equal(cluster.nodeOf('high'), 'n1')
 })
 
+void t.test('no pod is preempted for room that only a stale cache lacks', async (t) => {
+  const cluster = configuredCluster(t, undefined, 11n)
+  cluster.setNode(nodeOf({ name: 'n1', cpu: '2' }))
+  cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
+  cluster.setPod(podOf({ name: 'peer', cpu: '1', priority: 100, nodeName: 'n1' }))
+  await cluster.run(10)
+  cluster.informerDelayMs = 1000
+  cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
+  await cluster.run(500)
+  cluster.removePod('default', 'peer')
+  await cluster.runUntilIdle()
+  t.same([cluster.nodeOf('low'), cluster.nodeOf('high')], ['n1', 'n1'])
+})
+
 void t.test('hung bindings are limited in number and do not block shutdown', async (t) => {
   const cluster = configuredCluster(t, undefined, 13n)
   cluster.outcomeOf = () => 'hangs'

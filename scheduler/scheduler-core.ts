@@ -14,6 +14,7 @@ import type { PodCondition } from '../lib/api/types.ts'
 import { type RateLimit, TokenBucket } from '../lib/client/index.ts'
 import { assert, AssertionFailed, messageOf } from '../lib/platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../lib/platform/clock.ts'
+import { beginDecision } from '../lib/platform/instrumentation/decisions.ts'
 import type { Platform } from '../lib/platform/platform.ts'
 import type { Random } from '../lib/platform/random.ts'
 import { TaskGroup } from '../lib/platform/async/tasks.ts'
@@ -50,6 +51,8 @@ export interface CoreOptions {
   readonly settings: SchedulerSettings
   /** Looks up a pod in the informer cache. */
   readonly findPod: (namespace: string, name: string) => Pod | undefined
+  /** Resolves when every cache includes all writes that preceded the call. @throws ApiError */
+  readonly updateCaches: (signal: AbortSignal) => Promise<void>
 }
 
 /** The limit on concurrent bindings, excluding those that wait for volumes. At the limit, the loop blocks. */
@@ -80,6 +83,8 @@ interface Failure {
   /** '' clears a nomination, undefined leaves it. */
   readonly nominatedNodeName?: string | undefined
 }
+
+type Decision = { readonly nodeName: string } | Failure
 
 export class SchedulerCore {
   readonly cache: SchedulerCache
@@ -197,31 +202,43 @@ export class SchedulerCore {
     }
     const startedMs = this.#options.platform.clock.monotonicMs()
     queued.attemptStartedMs = startedMs
-    const state = new CycleState()
-    const decision = await this.#decide(info, state, signal).catch(errorFailure)
+    let state = new CycleState()
+    let decision = await this.#decide(info, state, signal).catch(errorFailure)
+    if (state.wantsConfirmation) {
+      const confirmed = new AbortController()
+      beginDecision(confirmed.signal)
+      state = new CycleState(confirmed)
+      decision = await this.#decideAgain(queued, state, signal).catch(errorFailure)
+    }
     this.#metrics.cycleMs(this.#options.platform.clock.monotonicMs() - startedMs)
     // During the extender calls, leadership may have been lost, or the pod deleted or bound.
-    if (signal.aborted || this.#shouldSkip(info)) this.queue.done(info.uid)
+    if (signal.aborted || this.#shouldSkip(queued.info)) this.queue.done(info.uid)
     else if ('nodeName' in decision) this.#commit(queued, state, decision.nodeName)
     else this.#park(queued, decision)
     this.#metrics.pending(this.queue.lengths)
   }
 
-  async #decide(
-    pod: PodInfo,
-    state: CycleState,
-    signal: AbortSignal,
-  ): Promise<{ readonly nodeName: string } | Failure> {
+  async #decide(pod: PodInfo, state: CycleState, signal: AbortSignal): Promise<Decision> {
     if (this.cache.nodesTotal === 0) return noNodesFailure
     const choice = await this.#choose(pod, state, signal)
-    if (this.#explanations.tryTake())
-      this.#options.api.event(pod, explanationEvent(explainChoice(choice, this.#snapshot.nodes)))
     const { nodeName, diagnosis } = choice
-    if (nodeName !== undefined) return { nodeName }
-    return unschedulableFailure(
-      diagnosis,
-      await this.#frameworkOf(pod).postFilter(state, pod, diagnosis, signal),
-    )
+    const decision =
+      nodeName === undefined
+        ? unschedulableFailure(
+            diagnosis,
+            await this.#frameworkOf(pod).postFilter(state, pod, diagnosis, signal),
+          )
+        : { nodeName }
+    if (!state.wantsConfirmation && this.#explanations.tryTake())
+      this.#options.api.event(pod, explanationEvent(explainChoice(choice, this.#snapshot.nodes)))
+    return decision
+  }
+
+  /** No other pod is scheduled meanwhile, which costs one request for each preemption. */
+  async #decideAgain(queued: QueuedPod, state: CycleState, signal: AbortSignal): Promise<Decision> {
+    await this.#options.updateCaches(signal)
+    queued.info = this.#stillWaiting(queued.info) ?? queued.info
+    return this.#decide(queued.info, state, signal)
   }
 
   #choose(pod: PodInfo, state: CycleState, signal: AbortSignal): Promise<Choice> {

@@ -7,7 +7,24 @@
 export class CycleState {
   /** Set if binding may block for minutes, as for provisioning, so that it does not delay other bindings. */
   waitsForOthers = false
+  /** Set by `confirm` if the cycle must be repeated with current caches. */
+  wantsConfirmation = false
+  readonly #decision: AbortController | undefined
   readonly #slots = new Set<{ copy(from: CycleState, to: CycleState): void }>()
+
+  /** `decision` is given to a cycle whose caches have just caught up. */
+  constructor(decision?: AbortController) {
+    this.#decision = decision
+  }
+
+  /**
+   * Must succeed before a plugin does anything irreversible, and the requests for that carry the result's
+   * signal. If it returns undefined, the scheduler updates its caches and runs the cycle again.
+   */
+  confirm(): AbortController | undefined {
+    this.wantsConfirmation = this.#decision === undefined
+    return this.#decision
+  }
 
   /** Called by a slot when it is first written. */
   note(slot: { copy(from: CycleState, to: CycleState): void }): void {

@@ -5,7 +5,7 @@
  *
  * Source: KEP-4832 (asynchronous preemption).
  */
-import { isNotFound } from '../../lib/api/meta/status.ts'
+import { isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime, sleep } from '../../lib/platform/clock.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
@@ -40,12 +40,15 @@ export function defaultPreemption(handle: Handle): Plugin {
     return now.metadata.deletionTimestamp === undefined || (isUnchanged && !isPreempted(victim))
   }
   const isInFlight = ({ isEvicting, victims }: Preemption) => isEvicting || victims.some(isUnseen)
-  const start = (pod: PodInfo, candidate: Candidate) => {
+  const start = (pod: PodInfo, candidate: Candidate, decision: AbortController) => {
     for (const [uid, { pod: other }] of preemptions) if (!handle.podNow(other)) preemptions.delete(uid)
     const preemption: Preemption = { pod, victims: candidate.victims, isEvicting: true }
     preemptions.set(pod.uid, preemption)
     handle.tasks.run(`preempt for ${pod.key}`, async (signal) => {
-      const isDone = await evict(handle, { candidate, pod }, signal)
+      const abort = (): void => decision.abort(signal.reason)
+      signal.addEventListener('abort', abort)
+      const isDone = await evict(handle, { candidate, pod }, decision.signal)
+      signal.removeEventListener('abort', abort)
       if (!isDone) await sleep(handle.clock, retryMs, signal)
       preemption.isEvicting = false
       if (!isDone) preemptions.delete(pod.uid)
@@ -68,6 +71,8 @@ export function defaultPreemption(handle: Handle): Plugin {
       const obstacle = whyNotEligible(handle, pod, diagnosis)
       if (obstacle !== undefined) return { nominatedNodeName: undefined, message: `preemption: ${obstacle}` }
       const found = findCandidates(handle, { state, pod, diagnosis })
+      const decision = found.candidates.length > 0 ? state.confirm() : undefined
+      if (state.wantsConfirmation) return { nominatedNodeName: undefined, message: '' }
       const best = pickCandidate(
         await handle.extenders.preempt(
           { pod, candidates: found.candidates, snapshot: handle.snapshot() },
@@ -75,10 +80,10 @@ export function defaultPreemption(handle: Handle): Plugin {
         ),
       )
       signal.throwIfAborted()
-      if (best === undefined) return nothingFound(handle, found.rejections)
+      if (best === undefined || decision === undefined) return nothingFound(handle, found.rejections)
       // Do not preempt for a pod that was deleted or bound during the extender calls.
       const now = handle.podNow(pod)
-      if (now && !now.spec?.nodeName) start(pod, best)
+      if (now && !now.spec?.nodeName && !now.metadata.deletionTimestamp) start(pod, best, decision)
       return { nominatedNodeName: best.nodeName, message: '' }
     },
   }
@@ -159,9 +164,11 @@ async function evict(
   }
   for (const victim of candidate.victims) {
     const isRequested = await quietly(handle, 'preempt', victim, async () => {
-      if (!isPreempted(victim))
-        await handle.api.patchStatus(victim, { condition: disruptionCondition(handle, pod, victim) }, signal)
-      await handle.api.remove(victim, signal)
+      await handle.api.remove(
+        victim,
+        isPreempted(victim) ? undefined : disruptionCondition(handle, pod, victim),
+        signal,
+      )
       handle.api.event(victim, {
         type: 'Normal',
         reason: 'Preempted',
@@ -185,7 +192,9 @@ async function quietly(
     return true
   } catch (error) {
     if (isNotFound(error)) return true
-    handle.log.warn(`could not ${what} pod ${pod.key}`, { error: messageOf(error) })
+    handle.log[isConflict(error) ? 'debug' : 'warn'](`could not ${what} pod ${pod.key}`, {
+      error: messageOf(error),
+    })
     return false
   }
 }

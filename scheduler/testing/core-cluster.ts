@@ -49,6 +49,7 @@ export class CoreCluster extends TestWorld {
     super(seed, 's1')
     const caches = { nodes: new Cache<Node>(), pods: new Cache<Pod>(), storage: this.storage }
     this.core = new SchedulerCore({
+      updateCaches: () => new Promise((resolve) => this.#later(this.informerDelayMs, resolve)),
       platform: this.platform,
       api: this.#schedulerApi(),
       settings,
@@ -156,10 +157,10 @@ export class CoreCluster extends TestWorld {
           throw new NetworkError({ code: 'ECONNRESET', message: 'cut', maybeDelivered: true })
       },
       patchStatus: (pod, change, signal) => flight().then(() => real.patchStatus(pod, change, signal)),
-      remove: async (pod, signal) => {
+      remove: async (pod, condition, signal) => {
         await flight()
         this.onRemove()
-        await real.remove(pod, signal)
+        await real.remove(pod, condition, signal)
         this.#later(this.graceMs, () => this.removePod(pod.namespace, pod.name))
       },
     }

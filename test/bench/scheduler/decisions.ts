@@ -26,6 +26,7 @@ export async function decisionMicroseconds(
   const caches = { nodes: new Cache<Node>(), pods: new Cache<Pod>(), storage: emptyStorage() }
   let boundCount = 0
   const core = new SchedulerCore({
+    updateCaches: async () => {},
     platform: world.startProcess({ name: 's1', machine: world.machine('s1') }).platform,
     api: {
       ...createSchedulerApi(emptyClient, () => {}),
