@@ -48,7 +48,8 @@ export interface LoadBalancers {
   /** Called when a manager prepares a term. Cached state from before is stale. Tasks end with the term. */
   initialize?(setup: ControllerSetup): void
   /**
-   * Creates or updates the load balancer. `services` has all Services, for a provider that allocates addresses.
+   * Creates or updates the load balancer. `services` has all Services, for a provider that allocates
+   * addresses.
    * @throws Error, whose message becomes an Event
    */
   ensure(service: Service, nodes: readonly Node[], services: readonly Service[]): Promise<LoadBalancerStatus>

@@ -138,7 +138,9 @@ function recordScale(
   context.recorder(component).event(deployment, 'Normal', 'ScalingReplicaSet', message)
 }
 
-/** Creates the new ReplicaSet. The Deployment would have adopted a usable one, so a taken name is a collision. */
+/**
+ * Creates the new ReplicaSet. The Deployment would have adopted a usable one, so a taken name is a collision.
+ */
 async function createSet(
   context: ConfirmedContext,
   deployment: Deployment,

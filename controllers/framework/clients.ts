@@ -1,9 +1,9 @@
 /**
  * The requests that a reconcile may send before and after `confirm`.
  *
- * Before it, the caches may be stale, so a reconcile can write only what its next run would correct. All other
- * writes need a confirmed context. Among them are deletions, the creation of pods and Jobs, the removal of
- * finalizers and owners, the status of pods, nodes and Jobs, and the calls to drivers.
+ * Before it, the caches may be stale, so a reconcile can write only what its next run would correct. All
+ * other writes need a confirmed context. Among them are deletions, the creation of pods and Jobs, the removal
+ * of finalizers and owners, the status of pods, nodes and Jobs, and the calls to drivers.
  */
 import type { Resource } from '../../lib/api/kind.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'

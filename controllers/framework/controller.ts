@@ -72,8 +72,8 @@ export interface ControllerSetup extends ControllerEnvironment {
   /** The keys that the objects of a kind stand for. They are queued when such an object changes or goes. */
   keysOf<T extends ApiObject>(resource: Resource<T>, options?: KeyOptions<Persisted<T>>): KeySource
   /**
-   * Runs `task` at the start and then every `periodMs`. Changes do not wake it. A period below a minute is for
-   * polling; see `pollingClock`.
+   * Runs `task` at the start and then every `periodMs`. Changes do not wake it. A period below a minute is
+   * for polling; see `pollingClock`.
    */
   every(name: string, periodMs: number, task: (context: ControllerContext) => Promise<void>): void
 }
@@ -100,7 +100,9 @@ export interface ControllerContext extends ControllerEnvironment, ReversibleWrit
 /** A write through it fails an assertion if a further cache was read after `confirm`. */
 export type ConfirmedContext = Omit<ControllerContext, 'client'> & ConfirmedWrites
 
-/** The outcome of a reconcile, which may request a delayed requeue. One that throws is retried with backoff. */
+/**
+ * The outcome of a reconcile, which may request a delayed requeue. One that throws is retried with backoff.
+ */
 export interface ReconcileResult {
   readonly requeueAfterMs?: number | undefined
   /**

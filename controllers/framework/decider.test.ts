@@ -6,7 +6,7 @@ import { secrets } from '../../lib/api/core/secret.ts'
 import { jobs } from '../../lib/api/batch/job.ts'
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { ConfigMap, Job, Node, Pod } from '../../lib/api/persisted.ts'
-import { NextTerm } from '../../lib/client/index.ts'
+import { type ApiObject, NextTerm } from '../../lib/client/index.ts'
 import { type ApiBackend, clientOf } from '../../lib/client/model/api-backend.ts'
 import { emptyClient } from '../../lib/client/model/discovery.ts'
 import { TestWorld } from '../../lib/client/testing/world.ts'
@@ -122,7 +122,7 @@ t.test('a write after the read of a further cache, and a read of an undeclared o
       setup.watch(secrets)
       const reconcile = async (context: ControllerContext, map: ConfigMap) => {
         const confirmed = context.confirm()
-        confirmed?.read<ConfigMap>(resource)
+        confirmed?.read<ApiObject>(resource)
         await confirmed?.delete(configMaps, map)
       }
       setup.reconcileEach(configMaps, { name: 'maps', reconcile })

@@ -1,6 +1,6 @@
 /**
- * Runs reconciles, one at a time, and guarantees that an irreversible action rests on a state that is no older
- * than the reconcile that decided it (docs/decisions/caches.md).
+ * Runs reconciles, one at a time, and guarantees that an irreversible action rests on a state that is no
+ * older than the reconcile that decided it (docs/decisions/caches.md).
  *
  *   reconcile ── calls `confirm`, and returns ──► the caches that it read catch up ──► reconcile again
  *
@@ -47,8 +47,8 @@ export interface KeyState {
 type Confirmable = Pick<SharedInformer<unknown>, 'current'>
 
 /**
- * If a new object is deleted again while the watch is broken, the informer's new list shows neither change, so
- * nothing would wake its creator.
+ * If a new object is deleted again while the watch is broken, the informer's new list shows neither change,
+ * so nothing would wake its creator.
  */
 const afterCreateMs = 30_000
 

@@ -1,8 +1,8 @@
 /**
  * Creates and deletes the pods of ReplicaSets, Jobs and DaemonSets.
  *
- * Kubernetes counts the writes that it expects to see in its cache. Here a confirmed cache has all writes that
- * were acknowledged, so only a creation whose response was lost must be remembered.
+ * Kubernetes counts the writes that it expects to see in its cache. Here a confirmed cache has all writes
+ * that were acknowledged, so only a creation whose response was lost must be remembered.
  * Source: Kubernetes pkg/controller/controller_utils.go (RealPodControl).
  */
 import type { Resource } from '../../lib/api/kind.ts'

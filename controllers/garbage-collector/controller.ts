@@ -2,8 +2,8 @@
  * The garbage collector. It deletes objects whose owners are all gone, and implements foreground and orphan
  * deletion.
  *
- * It reads every kind, and most have no cache of whole objects. So a graph that is built from their events says
- * what to look at, and each deletion is based on live reads of the object and of its owners.
+ * It reads every kind, and most have no cache of whole objects. So a graph that is built from their events
+ * says what to look at, and each deletion is based on live reads of the object and of its owners.
  *
  * A stale graph cannot show that an owner has no further dependents. Orphaning therefore lists every kind
  * (`orphaning.ts`), and the end of a foreground deletion confirms the caches and lists the other kinds.

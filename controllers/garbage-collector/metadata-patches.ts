@@ -1,4 +1,6 @@
-/** Changes the owners and finalizers of any kind. Each patch fails with a conflict if the object has changed. */
+/**
+ * Changes the owners and finalizers of any kind. Each patch fails with a conflict if the object has changed.
+ */
 import type { KubeObject, Resource } from '../../lib/api/kind.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import type { ConfirmedContext } from '../framework/controller.ts'

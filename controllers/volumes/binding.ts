@@ -1,6 +1,7 @@
 /**
  * Writes the binding between a PVC and a PV, and their phases. Every write has a resourceVersion
- * precondition. Others act on a phase, as an external provisioner does on Released, so each needs confirmation.
+ * precondition. Others act on a phase, as an external provisioner does on Released, so each needs
+ * confirmation.
  */
 import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'

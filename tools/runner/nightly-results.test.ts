@@ -6,9 +6,9 @@ import { noTests } from './verdict.ts'
 
 t.test('only a complete pass on the same code is not run again', (t) => {
   const root = t.testdir({ '.gitignore': '.tap\n', 'code.ts': '1', 'README.md': '1' })
-  const git = (...args) =>
+  const git = (...args: string[]) =>
     execFileSync('git', ['-c', 'user.name=t', '-c', 'user.email=t@example.com', ...args], { cwd: root })
-  const commit = (file, text) => {
+  const commit = (file: string, text: string) => {
     writeFileSync(`${root}/${file}`, text)
     git('add', '.')
     git('commit', '--quiet', '--no-gpg-sign', '--message', file)

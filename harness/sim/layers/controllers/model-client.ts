@@ -7,13 +7,13 @@ import {
   timeout,
   tooManyRequests,
 } from '../../../../lib/api/meta/status.ts'
-import {
-  type ApiClient,
-  type CallOptions,
-  type ListOptions,
-  type WatchEvent,
-  type WatchOptions,
-  type WatchStream,
+import type {
+  ApiClient,
+  CallOptions,
+  ListOptions,
+  WatchEvent,
+  WatchOptions,
+  WatchStream,
 } from '../../../../lib/client/index.ts'
 import type { ApiBackend, Collection } from '../../../../lib/client/model/api-backend.ts'
 import type { ModelApi } from '../../../../lib/client/model/model-api.ts'
@@ -116,6 +116,15 @@ export function modelBackend(
   }
 }
 
+/** After a delay, returns the error that ends the watch. The history may be compacted by then. */
+async function breakWatch(api: ModelApi, { faults, process }: ModelLink): Promise<Error> {
+  const delayMs = faults.noteDelay(pick(faults.random, [1, 50, 1000]) + reconnectMs) - reconnectMs
+  await sleep(process.platform.clock, delayMs)
+  if (faults.random.int(2) === 0) return lost()
+  api.compactRevision = api.objects.revision
+  return faults.random.int(2) === 0 ? lost() : expired('too old resource version')
+}
+
 function openWatch(
   api: ModelApi,
   link: ModelLink,
@@ -160,15 +169,7 @@ function openWatch(
       events.push({ type: 'BOOKMARK', resourceVersion: String(position), isInitialEventsEnd: isCatchingUp })
     isCatchingUp = false
     isBookmarkDue = false
-    if (faults.occurs('expire')) {
-      await sleep(
-        process.platform.clock,
-        faults.noteDelay(pick(faults.random, [1, 50, 1000]) + reconnectMs) - reconnectMs,
-      )
-      if (faults.random.int(2) === 0) throw lost()
-      api.compactRevision = api.objects.revision
-      throw faults.random.int(2) === 0 ? lost() : expired('too old resource version')
-    }
+    if (faults.occurs('expire')) throw await breakWatch(api, link)
     await link.deliver(() => gate.isClosed)
     if (state === 'ended') return
     if (isLast) cancel()
