@@ -13,6 +13,7 @@ import type { Persisted } from '../../lib/api/persisted.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { ControllerContext, WatchedCache } from './controller.ts'
+import { ignoreNotFound } from './errors.ts'
 import type { CacheView } from './reads.ts'
 
 /** Index of objects by the uid of their controller. */
@@ -88,7 +89,7 @@ export interface AdoptionOptions<O extends ApiObject, T extends ApiObject> {
 
 /**
  * Returns the owned objects, sorted by name. Returns undefined if the reconcile must end, because it is not
- * confirmed or has changed an owner. That change queues the key again.
+ * confirmed, has changed an owner, or finds its own object deleted. Each such change queues the key again.
  * @throws ApiError, NetworkError
  */
 export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
@@ -107,6 +108,7 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
     const metadata = { uid, resourceVersion, ...fields }
     if (await unlessInvalid(objects.patch(name, { metadata }, { type: 'strategic' }))) hasChanged = true
   }
+  if (plan.adopt.length > 0 && !(await canAdopt(context, options))) return undefined
   for (const orphan of plan.adopt) {
     sometimes('controllers: an orphan is adopted')
     await patch(orphan, {
@@ -119,6 +121,20 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
     await patch(object, { ownerReferences: [{ $patch: 'delete', uid: owner.metadata.uid }] })
   }
   return hasChanged ? undefined : owned
+}
+
+/**
+ * An orphan can be newer than the barrier, and be an orphan because this very owner has been deleted since.
+ * The garbage collector would delete it after an adoption (Kubernetes issue 42639).
+ */
+async function canAdopt<O extends ApiObject, T extends ApiObject>(
+  { client }: ControllerContext,
+  { owner: { metadata }, ownerResource }: AdoptionOptions<O, T>,
+): Promise<boolean> {
+  const live = await ignoreNotFound(client.resource(ownerResource, metadata.namespace).get(metadata.name))
+  const isLive = live?.metadata.uid === metadata.uid && live.metadata.deletionTimestamp === undefined
+  sometimes('adoption: the owner was deleted after the barrier', !isLive)
+  return isLive
 }
 
 /** Orders objects by name, then uid. */

@@ -13,14 +13,8 @@ function withoutBarrier(name: string, controllers: RegExp, resources: RegExp): P
 }
 
 export const barrierBugs: readonly Patch[] = [
-  // Kubernetes issue 42639.
-  withoutBarrier('an-adoption-trusts-the-cached-owner', /^replica/, /^replica/),
-  withoutBarrier(
-    'an-adoption-takes-a-successor-for-the-owner',
-    /^(deployment|statefulset|daemonset|job)-/,
-    /^(deployments|statefulsets|daemonsets|jobs)$/,
-  ),
   withoutBarrier('a-replicaset-trusts-its-cached-pods', /^replicaset-/, /^pods$/),
+  withoutBarrier('a-deleted-replicaset-creates-pods', /^replicaset-/, /^replicasets$/),
   withoutBarrier('a-job-trusts-its-cached-pods', /^job-/, /^pods$/),
   withoutBarrier('a-daemonset-trusts-its-cached-pods', /^daemonset-/, /^pods$/),
   withoutBarrier('a-cronjob-trusts-its-cached-status', /^cronjob-/, /^cronjobs$/),

@@ -70,6 +70,12 @@ export const planeBugs: readonly Patch[] = [
     replace: 'context.delete(podResource, pod, { gracePeriodSeconds: 0 })',
   },
   {
+    name: 'a-daemonset-counts-an-unavailable-pod-as-available',
+    file: 'controllers/daemonset/plan.ts',
+    find: '!pod || !isAvailable(observed, pod)) missing',
+    replace: '!pod) missing',
+  },
+  {
     name: 'a-controller-reacts-to-its-own-write-forever',
     file: 'controllers/endpoints/endpoints-plan.ts',
     find: 'existing?.metadata.annotations ?? {}',

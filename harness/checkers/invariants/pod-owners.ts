@@ -73,7 +73,7 @@ export function podsOf(objects: ObjectLog, { metadata }: ApiObject): Pod[] {
 /**
  * A controller must not create a pod while `limit` pods that it knows of are active, however stale its cache.
  * Each creation that it could not account for, because the response was lost or another leader or a user made
- * it, can satisfy one of its expectations early, and raises the limit by one.
+ * it, raises the limit by one.
  */
 export function surplusProblem(
   change: ObjectChange<Pod>,
