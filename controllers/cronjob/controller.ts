@@ -35,7 +35,7 @@ export const cronJobController: Controller = {
 
 const noSchedule = (): { schedule?: string } => ({})
 
-async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<ReconcileResult> {
+async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<ReconcileResult | void> {
   const { uid, namespace } = cronJob.metadata
   const jobs = context.read(jobResource)
   // A Job that has lost its owner reference still counts as active until it finishes.
@@ -46,21 +46,17 @@ async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<
       : [active]
   })
   const owned = jobs.byIndex(controllerIndex, uid)
-  const plan = planCronJob({ cronJob, jobs: owned, missing: new Set(missing), nowMs: context.nowMs() })
-  const { requeueAfterMs } = plan
-  // A new schedule takes effect at its next time, instead of starting a run for its last one.
-  if (noteSchedule(context, cronJob) && plan.run && requeueAfterMs !== undefined) return { requeueAfterMs }
-  const confirmed = isQuiet(plan, cronJob) ? undefined : context.confirm()
-  if (confirmed) await execute(confirmed, cronJob, plan)
-  return { requeueAfterMs }
-}
-
-/** Returns whether the schedule differs from that of the last reconcile. */
-function noteSchedule(context: ControllerContext, { spec }: CronJob): boolean {
   const memory = context.memory(noSchedule)
-  const before = memory.schedule
-  memory.schedule = `${spec?.schedule} ${spec?.timeZone}`
-  return before !== undefined && before !== memory.schedule
+  const schedule = `${cronJob.spec?.schedule} ${cronJob.spec?.timeZone}`
+  const isRescheduled = (memory.schedule ?? schedule) !== schedule
+  const plan = planCronJob({ cronJob, jobs: owned, missing: new Set(missing), isRescheduled, nowMs: context.nowMs() })
+  if (!isQuiet(plan, cronJob)) {
+    const confirmed = context.confirm()
+    if (!confirmed) return
+    await execute(confirmed, cronJob, plan)
+  }
+  memory.schedule = schedule
+  return { requeueAfterMs: plan.requeueAfterMs }
 }
 
 function isQuiet({ status, events, run, forget }: CronJobPlan, { status: known }: CronJob): boolean {

@@ -23,6 +23,8 @@ export interface ObservedCronJob {
   readonly jobs: readonly Job[]
   /** The uids of active Jobs that no longer exist. */
   readonly missing: ReadonlySet<string>
+  /** A new schedule takes effect at its next time, instead of starting a run for its last one. */
+  readonly isRescheduled?: boolean
   readonly nowMs: number
 }
 
@@ -76,7 +78,7 @@ export function planCronJob(observed: ObservedCronJob): CronJobPlan {
     const message = `invalid schedule: ${cronJob.spec?.schedule} : it never occurs`
     return { ...plan, events: [...plan.events, { type: 'Warning', reason: 'InvalidSchedule', message }] }
   }
-  if (due.scheduledMs === undefined) return plan
+  if (due.scheduledMs === undefined || (observed.isRescheduled && due.nextMs !== undefined)) return plan
   return withRun(observed, plan, { scheduledMs: due.scheduledMs, missed: due.missed, schedule })
 }
 

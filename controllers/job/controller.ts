@@ -86,11 +86,13 @@ async function reconcile(context: ControllerContext, job: Job): Promise<Reconcil
 }
 
 async function execute(context: ConfirmedContext, job: Job, plan: JobPlan): Promise<void> {
-  const refusal = await refusalOf(writeStatus(context, job, plan))
   // The removal of its finalizer gives a pod a new version, which its deletion must name.
   const released = new Map<Pod, Pod | undefined>()
-  for (const pod of [...(refusal ? [] : plan.release), ...plan.discard])
-    if (!released.has(pod)) released.set(pod, await release(context, pod))
+  const releaseAll = async (pods: readonly Pod[]): Promise<void> => {
+    for (const pod of pods) if (!released.has(pod)) released.set(pod, await release(context, pod))
+  }
+  const refusal = await refusalOf(writeStatus(context, job, plan).then(() => releaseAll(plan.release)))
+  await releaseAll(plan.discard)
   const gone = [...plan.discard, ...plan.end].flatMap((pod) =>
     released.has(pod) ? (released.get(pod) ?? []) : pod,
   )

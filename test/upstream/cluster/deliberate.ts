@@ -101,6 +101,14 @@ export const deliberate: readonly Deliberate[] = [
       history.includes('apply ControllerRevision/'),
   },
   {
+    when: 'A ControllerRevision appears that a workload can adopt, or whose name a DaemonSet needs',
+    kubernetes: 'It notices the revision when the workload next changes, or can create revisions again',
+    skedia: 'It notices the revision at once, because a controller wakes for whatever it has read',
+    explains: ({ key }, history) =>
+      /\ncopy ControllerRevision.*$/.test(history) ||
+      (/^DaemonSet\S+ status\.collisionCount$/.test(key) && /\napply ControllerRevision.*$/.test(history)),
+  },
+  {
     when: 'A pod is deleted before its volume is attached',
     kubernetes: 'It keeps the VolumeAttachment until the attempt times out, after two minutes',
     skedia: 'It deletes the VolumeAttachment at once, so that another node can have the volume',
