@@ -9,7 +9,9 @@ import type { ResourceClaim } from '../../lib/api/persisted.ts'
 import { claimFinalizer, deviceIdOf } from '../../lib/api/resource/names.ts'
 import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
 import { type ApiClient, keyOf, listAll } from '../../lib/client/index.ts'
+import { withAnySignal } from '../../lib/platform/async/signals.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { beginDecision } from '../../lib/platform/instrumentation/decisions.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { DeviceView } from './device-view.ts'
 
@@ -101,12 +103,14 @@ export class ClaimWriter {
     )
   }
 
+  /** This depends on nothing but the claim, and names its version, so it needs no current cache. */
   #withoutFinalizer(claim: ResourceClaim, signal: AbortSignal): Promise<ResourceClaim> {
     const finalizers = claim.metadata.finalizers?.filter((name) => name !== claimFinalizer)
-    return this.#resource(claim).update(
-      { ...claim, metadata: { ...claim.metadata, finalizers } },
-      { signal, timeoutMs },
-    )
+    const next = { ...claim, metadata: { ...claim.metadata, finalizers } }
+    return withAnySignal([signal], (own) => {
+      beginDecision(own)
+      return this.#resource(claim).update(next, { signal: own, timeoutMs })
+    })
   }
 
   #resource({ metadata }: ResourceClaim) {

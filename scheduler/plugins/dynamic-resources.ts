@@ -96,7 +96,7 @@ export function dynamicResources(handle: Handle): Plugin {
       findings.choices.set(nodeName, choices)
       return undefined
     },
-    postFilter: (state, pod, _diagnosis, signal) => freeObstacle(devices, slot.read(state), pod, signal),
+    postFilter: (state, pod, _diagnosis, signal) => freeObstacle(devices, { state, findings: slot.read(state) }, pod, signal),
     preScore: (state) =>
       slot
         .read(state)
@@ -127,13 +127,14 @@ export function dynamicResources(handle: Handle): Plugin {
 
 async function freeObstacle(
   { view, writer }: NonNullable<Handle['listers']['devices']>,
-  findings: Findings | undefined,
+  { state, findings }: { readonly state: CycleState; readonly findings: Findings | undefined },
   pod: PodInfo,
   signal: AbortSignal,
 ) {
   const own = [...(findings?.obstacles ?? [])].find(
     (claim) => !view.isHeld(claim) && (claim.status?.reservedFor ?? []).every(({ uid }) => uid === pod.uid),
   )
+  if (own && !state.confirm()) return undefined
   if (own) await writer.deallocate(own, signal)
   sometimes('scheduler: a claim that its pod cannot use is deallocated', own !== undefined)
   return { nominatedNodeName: undefined, message: own ? 'deallocation of ResourceClaim completed' : '' }

@@ -28,6 +28,8 @@ export interface Job extends PoolJob {
 
 /** Unit tests that search for ten CPU seconds or more, or that need another program. */
 const slowTests = new Set([
+  'apiserver/registry/parents.test.ts',
+  'test/upstream/cel/calls.test.ts',
   'cluster/state/pki/certificate-store.test.ts',
   'controllers/garbage-collector/unseen-dependents.test.ts',
   'controllers/manager.test.ts',
