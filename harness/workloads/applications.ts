@@ -267,7 +267,7 @@ export const daemonSetsWorkload: Workload = {
   },
 }
 
-function taskOf(script: string): object {
+export function taskOf(script: string): object {
   const containers = [{ name: 'c', image: imageOf(1), command: ['sh', '-c', script] }]
   return { spec: { containers, restartPolicy: 'Never', terminationGracePeriodSeconds: 2 } }
 }

@@ -42,7 +42,7 @@ import {
   podRequestsWorkload,
   subresourcesWorkload,
 } from './requests.ts'
-import { daemonSetRollouts, keepClaims, keepJobs, keepPod } from './second-thoughts.ts'
+import { daemonSetRollouts, keepClaims, keepJobs, keepPod, runOnce, scaleBackUp } from './second-thoughts.ts'
 import { claimTemplatesWorkload, rolloutVerbs } from './stateful-sets.ts'
 import {
   claimTemplateVariants,
@@ -79,7 +79,7 @@ export const clusterWorkloads: readonly Workload[] = [
   { ...withVerbs(replicaSetsWorkload, { 'keep-pod': keepPod }), variants: replicaSetVariants },
   { ...withScriptedRollouts(deploymentsWorkload), variants: deploymentVariants },
   { ...withVerbs(statefulSetsWorkload, rolloutVerbs), variants: statefulSetVariants },
-  { ...jobsWorkload, variants: jobVariants },
+  { ...withVerbs(jobsWorkload, { 'run-once': runOnce }), variants: jobVariants },
   { ...schedulingWorkload, variants: schedulingVariants },
   { ...containersWorkload, variants: containerVariants },
   withHandOvers(ownershipWorkload),
@@ -109,7 +109,10 @@ export const modelWorkloads: readonly Workload[] = [
   outagesWorkload,
   preemptionWorkload,
   customOwnersWorkload,
-  { ...withVerbs(claimTemplatesWorkload, { 'keep-claims': keepClaims }), variants: claimTemplateVariants },
+  {
+    ...withVerbs(claimTemplatesWorkload, { 'keep-claims': keepClaims, 'scale-back-up': scaleBackUp }),
+    variants: claimTemplateVariants,
+  },
   networkPoliciesWorkload,
 ]
 

@@ -25,6 +25,12 @@ const createPod = (user: User, claim: object, index = 0) =>
     ...templateOf('gpu', 1, { resourceClaims: [{ name: 'gpu', ...claim }] }),
   })
 
+function taintFirst(user: User, effect: string): Promise<unknown> {
+  const taints = [{ key: 'hot', effect, timeAdded: '2026-01-01T00:00:00Z' }]
+  const devices = devicesOf(3).map((device, index) => (index === 0 ? { ...device, taints } : device))
+  return user.patch(resourceSlices, 'rack', { spec: { devices } })
+}
+
 /** Pods on all nodes compete for three network-attached devices, and for one that must be attached first. */
 export const devicesWorkload: Workload = {
   name: 'devices',
@@ -75,13 +81,13 @@ export const devicesWorkload: Workload = {
       ),
     ),
     'delete-claim': verb({}, (user) => user.delete(resourceClaims, 'shared')),
-    taint: verb({ effect: ['NoSchedule', 'NoExecute'] }, (user, { effect }) => {
-      const devices = devicesOf(3).map((device, index) =>
-        index === 0
-          ? { ...device, taints: [{ key: 'hot', effect, timeAdded: '2026-01-01T00:00:00Z' }] }
-          : device,
-      )
-      return user.patch(resourceSlices, 'rack', { spec: { devices } })
+    taint: verb({ effect: ['NoSchedule', 'NoExecute'] }, (user, { effect }) => taintFirst(user, effect)),
+    // The next pod gets a device that was tainted a moment ago.
+    'taint-briefly': verb({}, async (user) => {
+      await taintFirst(user, 'NoExecute')
+      await user.sleep(300)
+      await user.patch(resourceSlices, 'rack', { spec: { devices: devicesOf(3) } })
+      await createPod(user, { resourceClaimTemplateName: 'gpus-1' })
     }),
   },
   // With enough devices, and without the claims that may be gone or never be attached, every pod must run.

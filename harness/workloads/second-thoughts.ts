@@ -11,8 +11,8 @@ import { nodes } from '../../lib/api/core/node.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { controllerOf } from '../../lib/api/meta/owner.ts'
-import { indexes, strategies, withImage } from './applications.ts'
-import { replicated } from './manifests.ts'
+import { indexes, strategies, taskOf, withImage } from './applications.ts'
+import { imageOf, replicated } from './manifests.ts'
 import { type Verb, verb } from './workload.ts'
 
 /** Takes a pod out of its ReplicaSet, and scales that to zero. */
@@ -27,6 +27,9 @@ export const keepPod: Verb = verb({ index: indexes }, (user, { index }) =>
 
 /** Takes the completed Jobs from their CronJobs, and then turns their history off. */
 export const keepJobs: Verb = verb({}, async (user) => {
+  // The first Jobs complete just after the full minute.
+  const untilMs = 60_500 - (user.context.platform.clock.wallMs() % 60_000)
+  if (untilMs < 10_000) await user.sleep(untilMs)
   for (const job of user.all(jobs)) {
     const owner = controllerOf(job)
     if (!owner || !isConditionTrue(job.status?.conditions, 'Complete')) continue
@@ -46,6 +49,20 @@ export const keepClaims: Verb = verb({}, async (user) => {
   }
 })
 
+/** Scales down and up again, before the claims of the last ordinal have been deleted. */
+export const scaleBackUp: Verb = verb({}, async (user) => {
+  for (const replicas of [2, 1, 2]) {
+    const persistentVolumeClaimRetentionPolicy = { whenScaled: 'Delete' }
+    await user.patch(statefulSets, 'a', { spec: { replicas, persistentVolumeClaimRetentionPolicy } })
+    await user.sleep(replicas === 1 ? 1 : 200)
+  }
+})
+
+/** Its pod can come and go while a cache lags, which leaves no trace of the success but the Job's status. */
+export const runOnce: Verb = verb({}, (user) =>
+  user.create(jobs, `once-${user.serial}`, { spec: { template: taskOf('true') } }),
+)
+
 export const daemonSetRollouts: Readonly<Record<string, Verb>> = {
   'label-and-select': verb({}, async (user) => {
     const labels = { [`example.com/pool-${user.serial}`]: 'yes' }
@@ -54,6 +71,13 @@ export const daemonSetRollouts: Readonly<Record<string, Verb>> = {
     for (const { metadata } of user.all(nodes))
       await user.patch(nodes, metadata.name, { metadata: { labels } })
     await user.patch(daemonSets, 'pooled', { spec: { template: { spec: { nodeSelector: labels } } } })
+  }),
+  // Other rollouts rarely last long enough, on enough nodes, to reach a limit above one.
+  'roll-in-pairs': verb({ limit: ['maxSurge', 'maxUnavailable'] }, async (user, { limit }) => {
+    const updateStrategy = { rollingUpdate: { maxSurge: 0, maxUnavailable: 0, [limit]: 2 } }
+    await user.create(daemonSets, 'paired', { spec: { ...replicated('paired', undefined), updateStrategy } })
+    await user.sleep(1000)
+    await user.patch(daemonSets, 'paired', withImage(imageOf(2)))
   }),
   // A node then has two outdated pods that were created in the same second, and only one of them works.
   'fail-twice': verb({}, async (user) => {

@@ -30,7 +30,7 @@ export interface Rule {
 }
 
 export interface Invariant {
-  /** What it demands, in one sentence for the reader of a report. */
+  /** What the invariant demands, in one sentence for the reader of a report. */
   readonly rule: string
   /** Checked on each change that the component makes. */
   readonly safety: readonly Rule[]

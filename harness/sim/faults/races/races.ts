@@ -17,7 +17,7 @@
  * author, verb and resource.
  */
 import type { Kind } from '../../../../lib/api/kind.ts'
-import { failedValidation, isConflict } from '../../../../lib/api/meta/status.ts'
+import { expired, failedValidation, isConflict } from '../../../../lib/api/meta/status.ts'
 import { objectKey, type WatchStream } from '../../../../lib/client/index.ts'
 import type { ApiBackend, Collection, Write } from '../../../../lib/client/model/api-backend.ts'
 import { isLogged } from '../../../../lib/client/model/object-log.ts'
@@ -44,6 +44,8 @@ const stallMs = 1500
 /** Longer than a Lease of the simulation. */
 const deposeWithinMs = 4000
 const pollMs = 20
+/** The longest backoff of a reflector. */
+const relistMsMax = 6000
 const firstChanges: readonly (Change | undefined)[] = [
   undefined,
   'touch',
@@ -199,9 +201,14 @@ export class Races {
     const read = async () => {
       const event = await stream.read()
       if (leftMs() <= 0) this.#stall(role, kind)
+      const wasHidden = leftMs() > 0
       for (let restMs = leftMs(); restMs > 0 && leftMs() > 0; restMs -= hiddenMsMax)
         await sleep(process.platform.clock, Math.min(restMs, hiddenMsMax), signal)
-      return event
+      if (!wasHidden || !this.#options.faults.isInPeriod || this.#random.int(4) > 0) return event
+      // The watch has fallen behind the history, so its cache lists again and skips the states in between.
+      this.#options.faults.noteDelay(relistMsMax)
+      stream.cancel()
+      throw expired('too old resource version')
     }
     return { ...stream, read }
   }
