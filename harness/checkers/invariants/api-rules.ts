@@ -94,11 +94,11 @@ function identityProblem({ kind, key, revision, before, after }: ObjectChange, {
   )
 }
 
-function namespaceProblem({ before, after }: ObjectChange, view: View): Problem {
+function namespaceProblem({ revision, before, after }: ObjectChange, { objects }: View): Problem {
   const namespace = after?.metadata.namespace
   if (before || namespace === undefined) return undefined
   return unless(
-    view.states(namespaces, undefined, namespace).some(isLive),
+    isLive(objects.get(namespaces, namespace, revision)),
     'was created in a namespace that is not active',
   )
 }

@@ -189,13 +189,8 @@ export const namespaceInvariant: Invariant = {
     },
     on(namespaces, ({ key, after }, { objects }) => {
       if (after) return undefined
-      // Admission reads a cache, so it can still let objects in after the deletion has begun.
-      const deletedAt = objects.history(namespaces, key).findLast(beginsDeletion)?.revision
-      const uids = kindsIn(objects).flatMap((kind) =>
-        objects.list(kind, key, deletedAt).map(({ metadata }) => metadata.uid),
-      )
       return firstProblem(everything(objects), ({ metadata }) =>
-        unless(!uids.includes(metadata.uid), 'is left in it'),
+        unless(metadata.namespace !== key, 'is left in it'),
       )
     }),
   ],
