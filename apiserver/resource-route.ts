@@ -154,10 +154,10 @@ async function listVerb(parts: Parts, request: ResourceExchange): Promise<HttpRe
 }
 
 async function watchVerb(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
-  const { kind, info, signal } = request
+  const { kind, info, signal, isOutdated } = request
   const context = encodeContext(parts, request)
   const options = parseListOptions(info.query, true)
   if (!parts.features.gates.WatchList) refuseInitialEvents(options)
   const selection = parseSelection(kind, info.namespace, info.query)
-  return await watchObjects(parts.platform, parts, { kind, selection, options, context, signal })
+  return await watchObjects(parts.platform, parts, { kind, selection, options, context, signal, isOutdated })
 }

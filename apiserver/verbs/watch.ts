@@ -26,6 +26,7 @@ import { type Cacher, RevisionTooOld } from '../cacher/cacher.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
 import type { Watcher, WatchItem } from '../cacher/watcher.ts'
 import { toApiError } from '../pipeline/error-response.ts'
+import type { Exchange } from '../pipeline/exchange.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, prepare } from '../registry/conversion.ts'
 import { apiVersionOf } from '../storage/keys.ts'
@@ -47,6 +48,7 @@ export interface WatchRequest {
   readonly options: ListOptions
   readonly context: EncodeContext
   readonly signal: AbortSignal
+  readonly isOutdated?: Exchange['isOutdated']
 }
 
 /** Returns a streaming response. @throws ApiError 400, 429, 504 */
@@ -139,6 +141,12 @@ function startWatcher(
   })
 }
 
+/** The watch must end rather than drop a field that its CRD may have gained. The client then resumes it. */
+async function needsNewerSchema({ isOutdated }: WatchRequest, items: readonly WatchItem[]): Promise<boolean> {
+  const objects = items.flatMap((item) => (item.kind === 'event' ? item.object : []))
+  return (await isOutdated?.(objects).catch(() => true)) ?? false
+}
+
 function usesConversionWebhook(kind: Kind): boolean {
   return kind.storedForm?.convert !== undefined
 }
@@ -203,8 +211,8 @@ class WatchBody implements ByteSource {
     const { watcher, request } = this.#options
     for (;;) {
       const read = await watcher.read(batchItemsMax)
-      if (!read) {
-        this.#release()
+      if (!read || (request.isOutdated && (await needsNewerSchema(request, read)))) {
+        this.cancel()
         return undefined
       }
       const items = usesConversionWebhook(request.kind) ? await selectConverted(request, read) : read
