@@ -49,7 +49,13 @@ async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<
   const memory = context.memory(noSchedule)
   const schedule = `${cronJob.spec?.schedule} ${cronJob.spec?.timeZone}`
   const isRescheduled = (memory.schedule ?? schedule) !== schedule
-  const plan = planCronJob({ cronJob, jobs: owned, missing: new Set(missing), isRescheduled, nowMs: context.nowMs() })
+  const plan = planCronJob({
+    cronJob,
+    jobs: owned,
+    missing: new Set(missing),
+    isRescheduled,
+    nowMs: context.nowMs(),
+  })
   if (!isQuiet(plan, cronJob)) {
     const confirmed = context.confirm()
     if (!confirmed) return

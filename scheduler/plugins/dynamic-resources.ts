@@ -96,7 +96,8 @@ export function dynamicResources(handle: Handle): Plugin {
       findings.choices.set(nodeName, choices)
       return undefined
     },
-    postFilter: (state, pod, _diagnosis, signal) => freeObstacle(devices, { state, findings: slot.read(state) }, pod, signal),
+    postFilter: (state, pod, _diagnosis, signal) =>
+      freeObstacle(devices, { state, findings: slot.read(state) }, pod, signal),
     preScore: (state) =>
       slot
         .read(state)
