@@ -198,8 +198,12 @@ export async function simulate(written: WrittenSchedule, options: SimulateOption
  * Reads a history in Jepsen's EDN or in JSON lines, for `linearizable(history, model)`.
  * @throws RangeError with the line of any damage, or an Error if the file cannot be read
  */
-export function readHistory<Input = never, Output = never>(path: string): ModelOperation<Input, Output>[] {
-  return trusted(readHistoryFile(createNodeFiles(), path))
+export function readHistory<Input = never, Output = never>(
+  path: string,
+  options: { readonly keys?: 'pairs' | 'field' | 'none' } = {},
+): ModelOperation<Input, Output>[] {
+  warnOfUnknownOptions('readHistory', options, ['keys'])
+  return trusted(readHistoryFile(createNodeFiles(), path, options))
 }
 
 export interface KeepOptions<State, Input, Output> extends SearchLimits {
