@@ -410,7 +410,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     this.#evidence.guard((cause) => this.#unfinished(`${cause} before the run had a result`))
   }
 
-  /** A run that already has a verdict keeps it. */
+  /** The `reason` is added only to a run that is inconclusive anyway. */
   #unfinished(reason: string): Run {
     const run = this.#snapshot()
     return run.verdict.result === 'unknown' ? this.#snapshot(undefined, undefined, reason) : run

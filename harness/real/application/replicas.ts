@@ -49,7 +49,7 @@ interface Slot {
   readonly label: string
   readonly node: string
   readonly addresses: Omit<Replica, 'name'>
-  /** The names of all its pods, as `parseTarget` spells them. */
+  /** The names of all pods that have had this place, as `parseTarget` spells them. */
   readonly targets: Set<string>
   pod: Pod
 }
@@ -63,8 +63,8 @@ export class Replicas {
   /** The nodes of the replicas, as the targets of faults. */
   readonly nodes: readonly string[]
   /**
-   * Whether `renew` discards the data. Otherwise, the user may have prepared it in a way that nothing
-   * repeats.
+   * Whether `renew` discards the data. A chart's data is kept unless there is a `setup`, because the user may
+   * have prepared that data with steps that Skedia cannot repeat.
    */
   readonly renewsData: boolean
   readonly #deployment: Deployment
@@ -157,8 +157,9 @@ export class Replicas {
   }
 
   /**
-   * Meanwhile, each node has a taint of its own, and a new pod is given the toleration for its replica's
-   * node. It gets that only once the old pods are gone, because it could otherwise copy their data.
+   * Replaces pods on the same nodes. Each node temporarily gets a taint of its own, and a new pod gets the
+   * toleration for its replica's node. The toleration is added only once the old pods are gone, because the
+   * new pod could otherwise copy their data.
    */
   async #replace(slots: readonly Slot[]): Promise<void> {
     const { cluster, manifests, namespace, selector } = this.#deployment
@@ -228,7 +229,7 @@ export class Replicas {
     return found
   }
 
-  /** The claims that something creates again. The volume of a claim template has the template's name. */
+  /** The claims that a StatefulSet or the manifests create again. A claim template's volume has its name. */
   #ownClaimsOf({ metadata, spec }: Pod): readonly string[] {
     return (spec?.volumes ?? []).flatMap(({ name, persistentVolumeClaim: { claimName } = {} }) => {
       const isListed = this.#deployment.setup && this.#isInManifests(persistentVolumeClaims.kind, claimName)
