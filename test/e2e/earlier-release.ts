@@ -9,6 +9,7 @@ export const release040 = '67a1087c'
 export const release050 = '7803dcc4'
 export const release060 = '14e1319e'
 export const release070 = '55403624'
+export const release080 = '63e85cb6'
 
 /** Returns the path of its `bin/skedia.js`; undefined if the clone lacks the commit. */
 export function buildRelease(commit: string, directory: string): string | undefined {

@@ -15,6 +15,7 @@ import {
   release050,
   release060,
   release070,
+  release080,
 } from './earlier-release.ts'
 
 t.setTimeout(1_200_000)
@@ -38,7 +39,16 @@ async function put(member: number): Promise<void> {
   }
 }
 
-for (const commit of [release010, release020, release030, release040, release050, release060, release070]) {
+for (const commit of [
+  release010,
+  release020,
+  release030,
+  release040,
+  release050,
+  release060,
+  release070,
+  release080,
+]) {
   void t.test(`a rolling upgrade from ${commit} raises no alarm`, { timeout: 300_000 }, async (t) => {
     const scratch = mkdtempSync(`${tmpdir()}/skedia-mixed-`)
     const running = new Map<number, ChildProcess>()
