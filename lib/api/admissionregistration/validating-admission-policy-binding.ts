@@ -1,30 +1,23 @@
 /** ValidatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1): sets a policy's scope and actions. */
-import { duplicate, type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEach, checkEnum, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ValidatingAdmissionPolicyBinding } from '../types.ts'
 import { policyBindingColumns, setPolicyBindingDefaults, validatePolicyBinding } from './policy-validation.ts'
 
 const actions = ['Audit', 'Deny', 'Warn']
 
-function validate({ spec }: ValidatingAdmissionPolicyBinding): readonly FieldError[] {
-  const chosen = spec?.validationActions ?? []
-  const problems: FieldError[] = []
-  if (chosen.length === 0) problems.push(required('spec.validationActions'))
-  chosen.forEach((action, index) => {
-    const at = `spec.validationActions[${index}]`
-    if (!actions.includes(action)) problems.push(notSupported(at, action, actions))
-    else if (chosen.indexOf(action) < index) problems.push(duplicate(at, action))
-  })
-  if (chosen.includes('Deny') && chosen.includes('Warn')) {
-    problems.push(
-      invalidValue(
-        'spec.validationActions',
-        chosen,
-        'must not contain both Deny and Warn (repeating the same validation failure information in the API response and headers serves no purpose)',
-      ),
-    )
-  }
-  return [...problems, ...validatePolicyBinding(spec ?? {})]
+function validate({ spec = {} }: ValidatingAdmissionPolicyBinding): Problems {
+  const [field, chosen = []] = ['spec.validationActions', spec.validationActions]
+  const text =
+    'must not contain both Deny and Warn (repeating the same validation failure information in the API response and headers serves no purpose)'
+  return collect(
+    chosen.length === 0 && required(field),
+    checkEach(field, chosen, (at, action) => checkEnum(at, action, actions)),
+    checkUnique(field, chosen),
+    chosen.includes('Deny') && chosen.includes('Warn') && invalidValue(field, chosen, text),
+    validatePolicyBinding(spec),
+  )
 }
 
 export const validatingAdmissionPolicyBindings = defineKind<ValidatingAdmissionPolicyBinding>({

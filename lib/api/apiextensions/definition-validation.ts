@@ -6,13 +6,22 @@
  *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
+import { validateReviewVersions, validateWebhookClient } from '../admissionregistration/client-validation.ts'
+import { immutableProblems } from '../apps/workload-validation.ts'
 import { isConditionTrue } from '../meta/conditions.ts'
-import { checkText } from '../meta/field-checks.ts'
+import {
+  checkEach,
+  checkText,
+  collect,
+  type Problems,
+  requireEnum,
+  requireText,
+} from '../meta/field-checks.ts'
 import {
   duplicate,
   type FieldError,
+  forbiddenField,
   invalidValue,
-  notSupported,
   required,
   tooMany,
 } from '../meta/field-error.ts'
@@ -20,6 +29,7 @@ import { deepEqual } from '../meta/json.ts'
 import { dns1035LabelProblems, dns1123SubdomainProblems } from '../meta/names.ts'
 import type {
   CustomResourceColumnDefinition,
+  CustomResourceConversion,
   CustomResourceDefinition,
   CustomResourceDefinitionNames,
   CustomResourceDefinitionSpec,
@@ -27,7 +37,6 @@ import type {
   CustomResourceSubresourceScale,
   SelectableField,
 } from '../types.ts'
-import { conversionProblems } from './conversion-validation.ts'
 import { fieldPathSchema } from './field-path.ts'
 import { asSchema } from './json-schema.ts'
 
@@ -48,44 +57,49 @@ export function partPath(
 }
 
 /** Validates everything except the schemas. See `schemaProblems` for those. */
-export function definitionProblems(definition: CustomResourceDefinition): readonly FieldError[] {
+export function definitionProblems(definition: CustomResourceDefinition): Problems {
   const { metadata, spec, status } = definition
   if (spec === undefined) return [required('spec')]
-  const problems: FieldError[] = []
-  const { names } = spec
-  const [group, scope] = [spec.group ?? '', spec.scope ?? '']
-  if (metadata.name !== `${names?.plural ?? ''}.${group}`)
-    problems.push(invalidValue('metadata.name', metadata.name, `must be spec.names.plural+"."+spec.group`))
-  problems.push(...groupProblems(group))
-  if (scope === '') problems.push(required('spec.scope'))
-  else if (!scopes.includes(scope)) problems.push(notSupported('spec.scope', scope, scopes))
-  problems.push(...versionProblems(spec))
-  for (const name of ['plural', 'singular', 'kind', 'listKind'] as const)
-    if (!names?.[name]) problems.push(required(`spec.names.${name}`))
-  problems.push(...nameProblems(names, 'spec.names'), ...conversionProblems(spec.conversion))
-  if (spec.preserveUnknownFields === true) {
-    const text =
-      'cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead'
-    problems.push(invalidValue('spec.preserveUnknownFields', true, text))
-  }
-  return [
-    ...problems,
-    ...approvalProblems(definition),
-    ...storedVersionProblems(spec, status?.storedVersions),
-  ]
+  const { names, group = '' } = spec
+  const text =
+    'cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead'
+  return collect(
+    metadata.name !== `${names?.plural ?? ''}.${group}` &&
+      invalidValue('metadata.name', metadata.name, `must be spec.names.plural+"."+spec.group`),
+    requireText('spec.group', group, groupProblems),
+    requireEnum('spec.scope', spec.scope, scopes),
+    versionProblems(spec),
+    (['plural', 'singular', 'kind', 'listKind'] as const).flatMap((name) =>
+      requireText(`spec.names.${name}`, names?.[name]),
+    ),
+    nameProblems(names, 'spec.names'),
+    spec.conversion && conversionProblems(spec.conversion, 'spec.conversion'),
+    spec.preserveUnknownFields && invalidValue('spec.preserveUnknownFields', true, text),
+    approvalProblems(definition),
+    storedVersionProblems(spec, status?.storedVersions),
+  )
 }
 
-function groupProblems(group: string): readonly FieldError[] {
-  if (group === '') return [required('spec.group')]
+function groupProblems(group: string): readonly string[] {
   const problems = dns1123SubdomainProblems(group)
-  if (problems.length > 0) return [invalidValue('spec.group', group, problems.join(','))]
-  return group.includes('.')
-    ? []
-    : [invalidValue('spec.group', group, 'should be a domain with at least one dot')]
+  if (problems.length > 0) return [problems.join(',')]
+  return group.includes('.') ? [] : ['should be a domain with at least one dot']
+}
+
+function conversionProblems({ strategy, webhook }: CustomResourceConversion, at: string): Problems {
+  if (strategy === 'None' && webhook)
+    return [forbiddenField(`${at}.webhook`, 'should not be set when strategy is not set to Webhook')]
+  if (strategy !== 'Webhook') return requireEnum(`${at}.strategy`, strategy, ['None', 'Webhook'])
+  return collect(
+    webhook?.clientConfig
+      ? validateWebhookClient(`${at}.webhookClientConfig`, webhook.clientConfig)
+      : required(`${at}.webhookClientConfig`, 'required when strategy is set to Webhook'),
+    validateReviewVersions(`${at}.conversionReviewVersions`, webhook?.conversionReviewVersions ?? []),
+  )
 }
 
 /** Validates a DNS label. Kind names may use mixed case. */
-function labelProblem(path: string, text: string, isKind: boolean): readonly FieldError[] {
+function labelProblem(path: string, text: string, isKind: boolean): Problems {
   const problems = text === '' ? [] : dns1035LabelProblems(isKind ? text.toLowerCase() : text)
   if (problems.length === 0) return []
   const detail = problems.join(',')
@@ -94,121 +108,98 @@ function labelProblem(path: string, text: string, isKind: boolean): readonly Fie
   ]
 }
 
-function nameProblems(
-  names: Partial<CustomResourceDefinitionNames> | undefined,
-  path: string,
-): readonly FieldError[] {
-  if (names === undefined) return []
-  const { plural = '', singular = '', kind = '', listKind = '', shortNames = [], categories = [] } = names
-  return [
-    ...labelProblem(`${path}.plural`, plural, false),
-    ...labelProblem(`${path}.singular`, singular, false),
-    ...labelProblem(`${path}.kind`, kind, true),
-    ...labelProblem(`${path}.listKind`, listKind, true),
-    ...shortNames.flatMap((name, index) =>
-      checkText(`${path}.shortNames[${index}]`, name, dns1035LabelProblems),
-    ),
-    ...(kind !== '' && kind === listKind
-      ? [invalidValue(`${path}.listKind`, listKind, 'kind and listKind may not be the same')]
-      : []),
-    ...categories.flatMap((name, index) =>
-      checkText(`${path}.categories[${index}]`, name, dns1035LabelProblems),
-    ),
-  ]
+function nameProblems(names: Partial<CustomResourceDefinitionNames> | undefined, path: string): Problems {
+  const { plural = '', singular = '', kind = '', listKind = '', shortNames, categories } = names ?? {}
+  const checkLabel = (at: string, name: string) => checkText(at, name, dns1035LabelProblems)
+  return collect(
+    labelProblem(`${path}.plural`, plural, false),
+    labelProblem(`${path}.singular`, singular, false),
+    labelProblem(`${path}.kind`, kind, true),
+    labelProblem(`${path}.listKind`, listKind, true),
+    checkEach(`${path}.shortNames`, shortNames, checkLabel),
+    kind !== '' &&
+      kind === listKind &&
+      invalidValue(`${path}.listKind`, listKind, 'kind and listKind may not be the same'),
+    checkEach(`${path}.categories`, categories, checkLabel),
+  )
 }
 
-function versionProblems(spec: CustomResourceDefinitionSpec): readonly FieldError[] {
+function versionProblems(spec: CustomResourceDefinitionSpec): Problems {
   const versions = spec.versions ?? []
   const names = versions.map(({ name }) => name)
-  const problems = versions.flatMap((version, index) => oneVersionProblems(spec, version, index))
-  if (new Set(names).size < names.length)
-    problems.push(invalidValue('spec.versions', names, 'must contain unique version names'))
-  if (versions.filter(({ storage }) => storage).length !== 1)
-    problems.push(
+  return collect(
+    versions.flatMap((version, index) => oneVersionProblems(spec, version, index)),
+    new Set(names).size < names.length &&
+      invalidValue('spec.versions', names, 'must contain unique version names'),
+    versions.filter(({ storage }) => storage).length !== 1 &&
       invalidValue('spec.versions', names, 'must have exactly one version marked as storage version'),
-    )
-  return problems
+  )
 }
 
 function oneVersionProblems(
   spec: CustomResourceDefinitionSpec,
   version: Partial<CustomResourceDefinitionVersion>,
   index: number,
-): FieldError[] {
+): Problems {
   const path = `spec.versions[${index}]`
-  const { name = '', schema, subresources, additionalPrinterColumns = [] } = version
-  const problems = dns1035LabelProblems(name).map((text) => invalidValue(`${path}.name`, name, text))
-  if (schema?.openAPIV3Schema === undefined)
-    problems.push(required(`${path}.schema.openAPIV3Schema`, 'schemas are required'))
-  problems.push(...deprecationProblems(version, `${path}.deprecationWarning`))
-  if (subresources?.scale)
-    problems.push(...scaleProblems(subresources.scale, `${partPath(spec, index, 'subresources')}.scale`))
-  const columns = partPath(spec, index, 'additionalPrinterColumns')
-  for (const [at, column] of additionalPrinterColumns.entries())
-    problems.push(...columnProblems(column, `${columns}[${at}]`))
-  return [...problems, ...selectableFieldProblems(version, `${path}.selectableFields`)]
+  const { name = '', schema, subresources, additionalPrinterColumns } = version
+  return collect(
+    checkText(`${path}.name`, name, dns1035LabelProblems),
+    !schema?.openAPIV3Schema && required(`${path}.schema.openAPIV3Schema`, 'schemas are required'),
+    checkText(`${path}.deprecationWarning`, version.deprecationWarning, (text) =>
+      version.deprecated ? deprecationProblems(text) : ['can only be set for deprecated versions'],
+    ),
+    subresources?.scale &&
+      scaleProblems(subresources.scale, `${partPath(spec, index, 'subresources')}.scale`),
+    checkEach(partPath(spec, index, 'additionalPrinterColumns'), additionalPrinterColumns, columnProblems),
+    selectableFieldProblems(version, `${path}.selectableFields`),
+  )
 }
 
-function deprecationProblems(
-  { deprecated, deprecationWarning: text }: Partial<CustomResourceDefinitionVersion>,
-  path: string,
-): readonly FieldError[] {
-  if (text === undefined) return []
-  if (deprecated !== true) return [invalidValue(path, text, 'can only be set for deprecated versions')]
-  if (text === '') return [invalidValue(path, text, 'must not be an empty string')]
-  if (text.length > 256) return [invalidValue(path, text, 'must be <= 256 characters long')]
+function deprecationProblems(text: string): readonly string[] {
+  if (text === '') return ['must not be an empty string']
+  if (text.length > 256) return ['must be <= 256 characters long']
   const control = text.search(/\p{C}/u)
   if (control < 0) return []
-  const found = `non-printable character found at index ${control}`
-  return [invalidValue(path, text, `must only contain printable UTF-8 characters; ${found}`)]
+  return [`must only contain printable UTF-8 characters; non-printable character found at index ${control}`]
 }
 
-function pathProblem(text: string, path: string): FieldError | undefined {
-  return text.startsWith('.')
-    ? undefined
-    : invalidValue(path, text, 'must be a simple json path starting with .')
+function pathProblems(text: string, roots: readonly string[] = []): readonly string[] {
+  if (!text.startsWith('.')) return ['must be a simple json path starting with .']
+  if (roots.length === 0 || roots.some((root) => text.startsWith(`${root}.`))) return []
+  return [`should be a json path under ${roots.length > 1 ? 'either ' : ''}${roots.join(' or ')}`]
 }
 
-function scaleProblems(scale: CustomResourceSubresourceScale, path: string): readonly FieldError[] {
-  const check = (name: keyof CustomResourceSubresourceScale, roots: readonly string[], text: string) => {
-    const value = scale[name] ?? ''
-    if (value === '') return name === 'labelSelectorPath' ? [] : [required(`${path}.${name}`)]
-    const problem = pathProblem(value, `${path}.${name}`)
-    if (problem !== undefined) return [problem]
-    return roots.some((root) => value.startsWith(root)) ? [] : [invalidValue(`${path}.${name}`, value, text)]
-  }
-  return [
-    ...check('specReplicasPath', ['.spec.'], 'should be a json path under .spec'),
-    ...check('statusReplicasPath', ['.status.'], 'should be a json path under .status'),
-    ...check(
-      'labelSelectorPath',
-      ['.spec.', '.status.'],
-      'should be a json path under either .spec or .status',
-    ),
-  ]
+function scaleProblems(scale: CustomResourceSubresourceScale, at: string): Problems {
+  const under =
+    (...roots: string[]) =>
+    (text: string) =>
+      pathProblems(text, roots)
+  return collect(
+    requireText(`${at}.specReplicasPath`, scale.specReplicasPath, under('.spec')),
+    requireText(`${at}.statusReplicasPath`, scale.statusReplicasPath, under('.status')),
+    checkText(`${at}.labelSelectorPath`, scale.labelSelectorPath || undefined, under('.spec', '.status')),
+  )
 }
 
-function columnProblems(
-  column: Partial<CustomResourceColumnDefinition>,
-  path: string,
-): readonly FieldError[] {
-  const { name = '', type = '', format = '', jsonPath = '' } = column
-  const problems: FieldError[] = []
+function columnProblems(at: string, column: Partial<CustomResourceColumnDefinition>): Problems {
+  const { name, type = '', format = '', jsonPath } = column
   const oneOfTypes = `must be one of ${columnTypes.join(',')}`
-  if (name === '') problems.push(required(`${path}.name`))
-  if (type === '') problems.push(required(`${path}.type`, oneOfTypes))
-  else if (!columnTypes.includes(type)) problems.push(invalidValue(`${path}.type`, type, oneOfTypes))
-  if (format !== '' && !columnFormats.includes(format))
-    problems.push(invalidValue(`${path}.format`, format, `must be one of ${columnFormats.join(',')}`))
-  if (jsonPath === '') return [...problems, required(`${path}.JSONPath`)]
-  const problem = pathProblem(jsonPath, `${path}.JSONPath`)
-  return problem === undefined ? problems : [...problems, problem]
+  return collect(
+    requireText(`${at}.name`, name),
+    type === '' && required(`${at}.type`, oneOfTypes),
+    type !== '' && !columnTypes.includes(type) && invalidValue(`${at}.type`, type, oneOfTypes),
+    format !== '' &&
+      !columnFormats.includes(format) &&
+      invalidValue(`${at}.format`, format, `must be one of ${columnFormats.join(',')}`),
+    requireText(`${at}.JSONPath`, jsonPath, pathProblems),
+  )
 }
 
 function selectableFieldProblems(
   { selectableFields = [], schema }: Partial<CustomResourceDefinitionVersion>,
   path: string,
-): readonly FieldError[] {
+): Problems {
   const root = schema?.openAPIV3Schema
   if (root === undefined) return []
   const seen = new Set<string>()
@@ -255,7 +246,7 @@ export const missingApproval = `protected groups must have approval annotation "
 /** Upstream's message for a malformed approval annotation. */
 export const invalidApproval = `protected groups must have approval annotation "${approvalAnnotation}" with either a URL or a reason starting with "unapproved", see https://github.com/kubernetes/enhancements/pull/1111`
 
-function approvalProblems(definition: CustomResourceDefinition): readonly FieldError[] {
+function approvalProblems(definition: CustomResourceDefinition): Problems {
   const path = `metadata.annotations[${approvalAnnotation}]`
   const { state, text } = approvalOf(definition)
   if (state === 'missing') return [required(path, missingApproval)]
@@ -265,7 +256,7 @@ function approvalProblems(definition: CustomResourceDefinition): readonly FieldE
 function storedVersionProblems(
   { versions = [] }: Partial<CustomResourceDefinitionSpec>,
   stored: readonly string[] = [],
-): readonly FieldError[] {
+): Problems {
   return stored.flatMap((name, index) => {
     if (versions.some((version) => version.name === name)) return []
     const text = `missing from spec.versions; ${name} was previously a storage version, and must remain in spec.versions until a storage migration ensures no data remains persisted in ${name} and removes ${name} from status.storedVersions`
@@ -275,21 +266,15 @@ function storedVersionProblems(
 
 /** Fields that stored objects depend on are immutable. */
 export function definitionUpdateProblems(
-  next: CustomResourceDefinition,
-  previous: CustomResourceDefinition,
-): readonly FieldError[] {
-  if (next.spec === undefined || previous.spec === undefined) return []
-  const same = (path: string, a: unknown, b: unknown) =>
-    a === b ? [] : [invalidValue(path, a, 'field is immutable')]
-  const isEstablished = isConditionTrue(previous.status?.conditions, 'Established')
-  return [
-    ...(isEstablished
-      ? [
-          ...same('spec.scope', next.spec.scope, previous.spec.scope),
-          ...same('spec.names.kind', next.spec.names?.kind, previous.spec.names?.kind),
-        ]
-      : []),
-    ...same('spec.group', next.spec.group, previous.spec.group),
-    ...same('spec.names.plural', next.spec.names?.plural, previous.spec.names?.plural),
-  ]
+  { spec: next }: CustomResourceDefinition,
+  { spec: previous, status }: CustomResourceDefinition,
+): Problems {
+  if (next === undefined || previous === undefined) return []
+  const isEstablished = isConditionTrue(status?.conditions, 'Established')
+  return collect(
+    isEstablished && immutableProblems(next.scope, previous.scope, 'spec.scope'),
+    isEstablished && immutableProblems(next.names?.kind, previous.names?.kind, 'spec.names.kind'),
+    immutableProblems(next.group, previous.group, 'spec.group'),
+    immutableProblems(next.names?.plural, previous.names?.plural, 'spec.names.plural'),
+  )
 }

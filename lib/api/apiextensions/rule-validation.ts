@@ -4,7 +4,8 @@
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
 import type { Features } from '../features.ts'
-import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
 import type { ValidationRule } from '../types.ts'
 import { fieldPathSchema } from './field-path.ts'
 import type { Schema, SchemaLocation } from './json-schema.ts'
@@ -18,7 +19,7 @@ export function ruleDefinitionProblems(
   location: SchemaLocation,
   isBroken: boolean,
   features: Features,
-): readonly FieldError[] {
+): Problems {
   const rules = schema['x-kubernetes-validations'] ?? []
   const at = (index: number) => `${location.path}.x-kubernetes-validations[${index}]`
   const problems = rules.flatMap((rule, index) => textProblems(rule, schema, at(index)))
@@ -32,7 +33,7 @@ function hasLineBreak(text: string): boolean {
   return /[\n\r]/.test(text)
 }
 
-function textProblems(rule: ValidationRule, schema: Schema, path: string): readonly FieldError[] {
+function textProblems(rule: ValidationRule, schema: Schema, path: string): Problems {
   const { message = '', messageExpression, reason, fieldPath } = rule
   const problems: FieldError[] = []
   if (!rule.rule?.trim()) problems.push(required(`${path}.rule`, 'rule is not specified'))
@@ -44,8 +45,7 @@ function textProblems(rule: ValidationRule, schema: Schema, path: string): reado
     problems.push(required(`${path}.message`, 'message must be specified if rule contains line breaks'))
   if (messageExpression && messageExpression.trim() === '')
     problems.push(required(`${path}.messageExpression`, 'messageExpression must be non-empty if specified'))
-  if (reason !== undefined && !reasons.includes(reason))
-    problems.push(notSupported(`${path}.reason`, reason, reasons))
+  problems.push(...checkEnum(`${path}.reason`, reason, reasons))
   if (fieldPath) {
     const report = (text: string) => problems.push(invalidValue(`${path}.fieldPath`, fieldPath, text))
     if (fieldPath.trim() === '') report('fieldPath must be non-empty if specified')
@@ -57,32 +57,25 @@ function textProblems(rule: ValidationRule, schema: Schema, path: string): reado
 
 function compilerProblems(
   compiled: CompiledRule,
-  location: SchemaLocation,
+  { uncorrelatable }: SchemaLocation,
   path: string,
   features: Features,
-): readonly FieldError[] {
+): Problems {
   const { rule, usesOldSelf } = compiled
   const problem = compiled.problem ?? compiled.program?.portabilityProblem(features)
   const messageProblem = compiled.messageProblem ?? compiled.message?.portabilityProblem(features)
-  const problems: FieldError[] = []
-  if (problem !== undefined) problems.push(invalidValue(`${path}.rule`, rule, problem))
-  if (messageProblem !== undefined)
-    problems.push(invalidValue(`${path}.messageExpression`, rule, `messageExpression ${messageProblem}`))
-  if (usesOldSelf && location.uncorrelatable !== undefined)
-    problems.push(
-      invalidValue(
-        `${path}.rule`,
-        rule.rule,
-        `oldSelf cannot be used on the uncorrelatable portion of the schema within ${location.uncorrelatable}`,
-      ),
-    )
-  if (!usesOldSelf && rule.optionalOldSelf !== undefined)
-    problems.push(
+  const text = `oldSelf cannot be used on the uncorrelatable portion of the schema within ${uncorrelatable}`
+  return collect(
+    problem !== undefined && invalidValue(`${path}.rule`, rule, problem),
+    messageProblem !== undefined &&
+      invalidValue(`${path}.messageExpression`, rule, `messageExpression ${messageProblem}`),
+    usesOldSelf && uncorrelatable !== undefined && invalidValue(`${path}.rule`, rule.rule, text),
+    !usesOldSelf &&
+      rule.optionalOldSelf !== undefined &&
       invalidValue(
         `${path}.optionalOldSelf`,
         rule.optionalOldSelf,
         'may not be set if oldSelf is not used in rule',
       ),
-    )
-  return problems
+  )
 }

@@ -12,7 +12,8 @@
 import type { Features } from '../features.ts'
 import { CelError } from '../cel/errors.ts'
 import { compilePattern } from '../cel/library/regex.ts'
-import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEnum, collect, forbidFields, type Problems } from '../meta/field-checks.ts'
+import { type FieldError, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'
 import { defaultProblems } from './default-validation.ts'
 import {
@@ -36,6 +37,8 @@ const rootFields: ReadonlySet<string> = new Set([
   'x-kubernetes-validations',
 ])
 const types = ['array', 'boolean', 'integer', 'number', 'object', 'string']
+const embedded = 'x-kubernetes-embedded-resource'
+const preserving = 'x-kubernetes-preserve-unknown-fields'
 
 /** Validates a version's schema incrementally. */
 export function* schemaProblems(
@@ -85,7 +88,7 @@ export function* schemaProblems(
 }
 
 /** Validates one schema node, excluding its descendants. */
-function problemsAt(schema: Schema, location: SchemaLocation): readonly FieldError[] {
+function problemsAt(schema: Schema, location: SchemaLocation): Problems {
   const { path } = location
   return [
     ...unsupported(schema, location),
@@ -143,35 +146,25 @@ const unsupportedKeywords = [
 ] as const
 
 /** Rejects OpenAPI features that custom resources do not support. */
-function unsupported(
-  schema: Schema,
-  { path, noDefaults, isInsideMeta }: SchemaLocation,
-): readonly FieldError[] {
-  const problems: FieldError[] = unsupportedKeywords
-    .filter((name) => schema[name] !== undefined && schema[name] !== '')
-    .map((name) => forbiddenField(`${path}.${name}`, `${name} is not supported`))
-  const { type } = schema
-  if (type === 'null')
-    problems.push(
-      forbiddenField(`${path}.type`, 'type cannot be set to null, use nullable as an alternative'),
-    )
-  if (type && !types.includes(type)) problems.push(notSupported(`${path}.type`, type, types))
-  if (isArray(schema.items))
-    problems.push(forbiddenField(`${path}.items`, 'items must be a schema object and not an array'))
-  if (schema.uniqueItems === true)
-    problems.push(
-      forbiddenField(
-        `${path}.uniqueItems`,
+function unsupported(schema: Schema, { path, noDefaults, isInsideMeta }: SchemaLocation): Problems {
+  const forbid = (name: string, why: string) => forbiddenField(`${path}.${name}`, why)
+  return collect(
+    unsupportedKeywords
+      .filter((name) => schema[name] !== undefined && schema[name] !== '')
+      .map((name) => forbid(name, `${name} is not supported`)),
+    schema.type === 'null' && forbid('type', 'type cannot be set to null, use nullable as an alternative'),
+    checkEnum(`${path}.type`, schema.type || undefined, types),
+    isArray(schema.items) && forbid('items', 'items must be a schema object and not an array'),
+    schema.uniqueItems === true &&
+      forbid(
+        'uniqueItems',
         'uniqueItems cannot be set to true since the runtime complexity becomes quadratic',
       ),
-    )
-  if (schema.default !== undefined && schema.default !== null && noDefaults !== undefined)
-    problems.push(forbiddenField(`${path}.default`, `must not be set ${noDefaults}`))
-  if (isInsideMeta && schema['x-kubernetes-embedded-resource'] === true)
-    problems.push(
-      forbiddenField(`${path}.x-kubernetes-embedded-resource`, 'must not be used inside of resource meta'),
-    )
-  return problems
+    (schema.default ?? null) !== null &&
+      noDefaults !== undefined &&
+      forbid('default', `must not be set ${noDefaults}`),
+    isInsideMeta && schema[embedded] === true && forbid(embedded, 'must not be used inside of resource meta'),
+  )
 }
 
 const emptyTypeTexts: Readonly<Record<SchemaLocation['level'], string>> = {
@@ -181,67 +174,53 @@ const emptyTypeTexts: Readonly<Record<SchemaLocation['level'], string>> = {
 }
 
 /** Checks that the schema specifies exactly one structure for its value. */
-function shapeProblems(schema: Schema, location: SchemaLocation): readonly FieldError[] {
+function shapeProblems(schema: Schema, location: SchemaLocation): Problems {
   const { path, level } = location
   const { type = '', additionalProperties, properties = {} } = schema
-  const problems: FieldError[] = []
-  const isEmbedded = schema['x-kubernetes-embedded-resource'] === true
+  const isEmbedded = schema[embedded] === true
+  const hasProperties = Object.keys(properties).length > 0
   const at = (name: string) => `${path}.${name}`
-  if (schema['x-kubernetes-preserve-unknown-fields'] === false)
-    problems.push(
-      invalidValue(at('x-kubernetes-preserve-unknown-fields'), false, 'must be true or undefined'),
-    )
-  if (type === 'array' && schema.items === undefined)
-    problems.push(required(at('items'), 'must be specified'))
-  if (additionalProperties !== undefined) {
-    if (Object.keys(properties).length > 0 && additionalProperties !== true)
-      problems.push(
-        forbiddenField(
-          at('additionalProperties'),
-          'additionalProperties and properties are mutual exclusive',
-        ),
-      )
-    if (level === 'root')
-      problems.push(forbiddenField(at('additionalProperties'), 'must not be used at the root'))
-    if (isEmbedded)
-      problems.push(
-        forbiddenField(
-          at('additionalProperties'),
-          'must not be used if x-kubernetes-embedded-resource is set',
-        ),
-      )
-  }
-  if (isEmbedded && type !== 'object') {
-    const text = 'must be object if x-kubernetes-embedded-resource is true'
-    problems.push(type === '' ? required(at('type'), text) : invalidValue(at('type'), type, text))
-  } else if (type === '' && !isIntOrString(schema) && !preserves(schema))
-    problems.push(required(at('type'), emptyTypeTexts[level]))
-  if (level === 'root' && type !== '' && type !== 'object')
-    problems.push(invalidValue(at('type'), type, 'must be object at the root'))
-  if (isEmbedded && !preserves(schema) && Object.keys(properties).length === 0)
-    problems.push(
-      required(
-        at('properties'),
-        'must not be empty if x-kubernetes-embedded-resource is true without x-kubernetes-preserve-unknown-fields',
-      ),
-    )
-  return [...problems, ...intOrStringProblems(schema, path), ...metaProblems(schema, location, isEmbedded)]
+  const forbidAdditional = (why: string) => forbidFields(path, schema, ['additionalProperties'], why)
+  const notObject = `must be object if ${embedded} is true`
+  return collect(
+    schema[preserving] === false && invalidValue(at(preserving), false, 'must be true or undefined'),
+    type === 'array' && schema.items === undefined && required(at('items'), 'must be specified'),
+    hasProperties &&
+      additionalProperties !== true &&
+      forbidAdditional('additionalProperties and properties are mutual exclusive'),
+    level === 'root' && forbidAdditional('must not be used at the root'),
+    isEmbedded && forbidAdditional(`must not be used if ${embedded} is set`),
+    isEmbedded &&
+      type !== 'object' &&
+      (type === '' ? required(at('type'), notObject) : invalidValue(at('type'), type, notObject)),
+    !isEmbedded &&
+      type === '' &&
+      !isIntOrString(schema) &&
+      !preserves(schema) &&
+      required(at('type'), emptyTypeTexts[level]),
+    level === 'root' &&
+      type !== '' &&
+      type !== 'object' &&
+      invalidValue(at('type'), type, 'must be object at the root'),
+    isEmbedded &&
+      !preserves(schema) &&
+      !hasProperties &&
+      required(at('properties'), `must not be empty if ${embedded} is true without ${preserving}`),
+    intOrStringProblems(schema, path),
+    metaProblems(schema, location, isEmbedded),
+  )
 }
 
-function intOrStringProblems(schema: Schema, path: string): readonly FieldError[] {
+function intOrStringProblems(schema: Schema, path: string): Problems {
   if (!isIntOrString(schema)) return []
   const text = 'must be false if x-kubernetes-int-or-string is true'
-  return (['x-kubernetes-preserve-unknown-fields', 'x-kubernetes-embedded-resource'] as const)
+  return ([preserving, embedded] as const)
     .filter((name) => schema[name] === true)
     .map((name) => invalidValue(`${path}.${name}`, true, text))
 }
 
 /** A schema must not change the types of apiVersion, kind or metadata. */
-function metaProblems(
-  schema: Schema,
-  { path, level }: SchemaLocation,
-  isEmbedded: boolean,
-): readonly FieldError[] {
+function metaProblems(schema: Schema, { path, level }: SchemaLocation, isEmbedded: boolean): Problems {
   if (level !== 'root' && !isEmbedded) return []
   const wanted = { kind: 'string', apiVersion: 'string', metadata: 'object' }
   const problems = Object.entries(wanted).flatMap(([name, type]) => {
@@ -272,11 +251,7 @@ function isLooseIntOrString({ anyOf, allOf }: Schema): 'anyOf' | 'allOf' | undef
 }
 
 /** `allOf`, `anyOf`, `oneOf` and `not` may constrain values but must not define structure. */
-function junctorProblems(
-  schema: Schema,
-  path: string,
-  loose: 'anyOf' | 'allOf' | undefined,
-): readonly FieldError[] {
+function junctorProblems(schema: Schema, path: string, loose: 'anyOf' | 'allOf' | undefined): Problems {
   const problems: FieldError[] = []
   for (const junctor of ['anyOf', 'allOf', 'oneOf'] as const) {
     if (junctor === 'anyOf' && loose === 'anyOf') continue
@@ -321,7 +296,7 @@ const nestedTexts: readonly (readonly [keyof Schema, string])[] = [
   ['x-kubernetes-validations', 'must be empty to be structural'],
 ]
 
-function nestedProblems(part: Schema, path: string, loose: 'anyOf' | undefined): readonly FieldError[] {
+function nestedProblems(part: Schema, path: string, loose: 'anyOf' | undefined): Problems {
   const problems = nestedTexts
     .filter(([name]) => part[name] !== undefined && part[name] !== '' && part[name] !== false)
     .map(([name, text]) => forbiddenField(`${path}.${name}`, text))
@@ -340,7 +315,7 @@ function incompleteness(
   structure: Schema | undefined,
   path: string,
   from: string,
-): readonly FieldError[] {
+): Problems {
   if (structure === undefined) return [required(path, `because it is defined in ${from}`)]
   const inner = (['allOf', 'anyOf', 'oneOf'] as const).flatMap((junctor) =>
     (restriction[junctor] ?? []).flatMap((part, index) =>
@@ -356,7 +331,7 @@ function nestedIncompleteness(
   structure: Schema | undefined,
   path: string,
   from: string,
-): readonly FieldError[] {
+): Problems {
   if (structure === undefined) return [required(path, `because it is defined in ${from}`)]
   const items = part.items
     ? nestedIncompleteness(part.items, structure.items, `${path}.items`, `${from}.items`)

@@ -4,16 +4,17 @@
  * Source: kubernetes pkg/apis/apps/validation/validation.go (ValidateControllerRevision).
  */
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import { type FieldError, required } from '../meta/field-error.ts'
+import { checkRange, type Problems } from '../meta/field-checks.ts'
+import { required } from '../meta/field-error.ts'
 import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { controllerOf, parseApiVersion } from '../meta/owner.ts'
 import type { ControllerRevision } from '../types.ts'
-import { countProblems, immutableProblems } from './workload-validation.ts'
+import { immutableProblems } from './workload-validation.ts'
 
-function validate(revision: ControllerRevision): readonly FieldError[] {
+function validate(revision: ControllerRevision): Problems {
   const missing = revision.data === undefined ? [required('data', 'data is mandatory')] : []
-  return [...missing, ...countProblems(revision.revision, 'revision')]
+  return [...missing, ...checkRange('revision', revision.revision, 0)]
 }
 
 function controllerText(revision: ControllerRevision): string {

@@ -6,20 +6,18 @@
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, formatLabels, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEnum, checkRange, collect, type Problems } from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields, withValueAt } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { DaemonSet, DaemonSetSpec, DaemonSetUpdateStrategy } from '../types.ts'
 import {
-  countProblems,
   immutableProblems,
   isZeroCount,
   shareProblems,
   validateSelectorAndTemplate,
 } from './workload-validation.ts'
-
-const strategies = ['OnDelete', 'RollingUpdate']
 
 function setStrategyDefaults(strategy: DaemonSetUpdateStrategy | undefined): DaemonSetUpdateStrategy {
   const typed = withDefaults(strategy ?? {}, { type: 'RollingUpdate' })
@@ -40,35 +38,29 @@ function setDefaults(daemonSet: DaemonSet): DaemonSet {
   })
 }
 
-function validateStrategy(strategy: DaemonSetUpdateStrategy | undefined): FieldError[] {
-  const type = strategy?.type ?? ''
-  if (!strategies.includes(type)) return [notSupported('spec.updateStrategy.type', type, strategies)]
-  if (type === 'OnDelete') return []
-  const { maxUnavailable, maxSurge } = strategy?.rollingUpdate ?? {}
-  const field = 'spec.updateStrategy.rollingUpdate'
-  const problems = [
-    ...shareProblems(maxUnavailable, `${field}.maxUnavailable`),
-    ...shareProblems(maxSurge, `${field}.maxSurge`),
-  ]
-  if (isZeroCount(maxUnavailable) && isZeroCount(maxSurge)) {
-    problems.push(required(`${field}.maxUnavailable`, 'cannot be 0 when maxSurge is 0'))
-  }
-  if (!isZeroCount(maxUnavailable) && maxSurge !== undefined && !isZeroCount(maxSurge)) {
-    problems.push(
-      invalidValue(`${field}.maxSurge`, maxSurge, 'may not be set when maxUnavailable is non-zero'),
-    )
-  }
-  return problems
+function validateStrategy({ type = '', rollingUpdate = {} }: DaemonSetUpdateStrategy = {}): Problems {
+  if (type !== 'RollingUpdate')
+    return checkEnum('spec.updateStrategy.type', type, ['OnDelete', 'RollingUpdate'])
+  const { maxUnavailable, maxSurge = 0 } = rollingUpdate
+  const at = 'spec.updateStrategy.rollingUpdate'
+  return collect(
+    shareProblems(maxUnavailable, `${at}.maxUnavailable`),
+    shareProblems(maxSurge, `${at}.maxSurge`),
+    isZeroCount(maxUnavailable)
+      ? isZeroCount(maxSurge) && required(`${at}.maxUnavailable`, 'cannot be 0 when maxSurge is 0')
+      : !isZeroCount(maxSurge) &&
+          invalidValue(`${at}.maxSurge`, maxSurge, 'may not be set when maxUnavailable is non-zero'),
+  )
 }
 
-function validate({ spec }: DaemonSet, features: Features): readonly FieldError[] {
+function validate({ spec }: DaemonSet, features: Features): Problems {
   if (spec === undefined) return [required('spec.selector')]
-  return [
-    ...validateSelectorAndTemplate(spec, 'daemonset', features),
-    ...countProblems(spec.minReadySeconds, 'spec.minReadySeconds'),
-    ...countProblems(spec.revisionHistoryLimit, 'spec.revisionHistoryLimit'),
-    ...validateStrategy(spec.updateStrategy),
-  ]
+  return collect(
+    validateSelectorAndTemplate(spec, 'daemonset', features),
+    checkRange('spec.minReadySeconds', spec.minReadySeconds, 0),
+    checkRange('spec.revisionHistoryLimit', spec.revisionHistoryLimit, 0),
+    validateStrategy(spec.updateStrategy),
+  )
 }
 
 const integer = { type: 'integer' } as const

@@ -7,21 +7,19 @@ import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { hostnameWarnings } from '../core/pod-warnings.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEnum, checkRange, collect, type Problems } from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind, replicaScale } from '../meta/kind-definition.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { Deployment, DeploymentSpec, DeploymentStrategy } from '../types.ts'
 import {
   countOrPercentProblems,
-  countProblems,
   immutableProblems,
   isZeroCount,
   shareProblems,
   validateSelectorAndTemplate,
 } from './workload-validation.ts'
-
-const strategies = ['Recreate', 'RollingUpdate']
 
 function setStrategyDefaults(strategy: DeploymentStrategy | undefined): DeploymentStrategy {
   const typed = withDefaults(strategy ?? {}, { type: 'RollingUpdate' })
@@ -45,51 +43,35 @@ function setDefaults(deployment: Deployment): Deployment {
   })
 }
 
-function validateStrategy(strategy: DeploymentStrategy | undefined): FieldError[] {
-  const rolling = strategy?.rollingUpdate
-  const type = strategy?.type ?? ''
-  if (type === 'Recreate' && rolling !== undefined) {
-    return [
-      forbiddenField(
-        'spec.strategy.rollingUpdate',
-        "may not be specified when strategy `type` is 'Recreate'",
-      ),
-    ]
-  }
-  if (!strategies.includes(type)) return [notSupported('spec.strategy.type', type, strategies)]
-  if (type === 'Recreate') return []
-  if (rolling === undefined) {
-    return [required('spec.strategy.rollingUpdate', 'this should be defaulted and never be nil')]
-  }
-  const field = 'spec.strategy.rollingUpdate'
-  const problems = [
-    ...shareProblems(rolling.maxUnavailable, `${field}.maxUnavailable`),
-    ...countOrPercentProblems(rolling.maxSurge, `${field}.maxSurge`),
-  ]
-  if (isZeroCount(rolling.maxUnavailable) && isZeroCount(rolling.maxSurge)) {
-    problems.push(
-      invalidValue(`${field}.maxUnavailable`, rolling.maxUnavailable, 'may not be 0 when `maxSurge` is 0'),
-    )
-  }
-  return problems
+function validateStrategy({ type = '', rollingUpdate }: DeploymentStrategy = {}): Problems {
+  const at = 'spec.strategy.rollingUpdate'
+  if (type === 'Recreate' && rollingUpdate)
+    return [forbiddenField(at, "may not be specified when strategy `type` is 'Recreate'")]
+  if (type !== 'RollingUpdate') return checkEnum('spec.strategy.type', type, ['Recreate', 'RollingUpdate'])
+  if (!rollingUpdate) return [required(at, 'this should be defaulted and never be nil')]
+  const { maxUnavailable, maxSurge } = rollingUpdate
+  return collect(
+    shareProblems(maxUnavailable, `${at}.maxUnavailable`),
+    countOrPercentProblems(maxSurge, `${at}.maxSurge`),
+    isZeroCount(maxUnavailable) &&
+      isZeroCount(maxSurge) &&
+      invalidValue(`${at}.maxUnavailable`, maxUnavailable, 'may not be 0 when `maxSurge` is 0'),
+  )
 }
 
-function validate(deployment: Deployment, features: Features): readonly FieldError[] {
-  const spec = deployment.spec
+function validate({ spec }: Deployment, features: Features): Problems {
   if (spec === undefined) return [required('spec.selector')]
-  const deadline = spec.progressDeadlineSeconds
-  const minReady = spec.minReadySeconds ?? 0
-  return [
-    ...countProblems(spec.replicas, 'spec.replicas'),
-    ...validateSelectorAndTemplate(spec, 'deployment', features),
-    ...validateStrategy(spec.strategy),
-    ...countProblems(minReady, 'spec.minReadySeconds'),
-    ...countProblems(spec.revisionHistoryLimit, 'spec.revisionHistoryLimit'),
-    ...countProblems(deadline, 'spec.progressDeadlineSeconds'),
-    ...(deadline !== undefined && deadline <= minReady
-      ? [invalidValue('spec.progressDeadlineSeconds', deadline, 'must be greater than minReadySeconds')]
-      : []),
-  ]
+  const { progressDeadlineSeconds: deadline, minReadySeconds = 0 } = spec
+  return collect(
+    checkRange('spec.replicas', spec.replicas, 0),
+    validateSelectorAndTemplate(spec, 'deployment', features),
+    validateStrategy(spec.strategy),
+    checkRange('spec.minReadySeconds', minReadySeconds, 0),
+    checkRange('spec.revisionHistoryLimit', spec.revisionHistoryLimit, 0),
+    checkRange('spec.progressDeadlineSeconds', deadline, 0),
+    (deadline ?? Infinity) <= minReadySeconds &&
+      invalidValue('spec.progressDeadlineSeconds', deadline, 'must be greater than minReadySeconds'),
+  )
 }
 
 export const deployments = defineKind<Deployment>({

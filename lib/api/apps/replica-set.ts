@@ -7,12 +7,13 @@ import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { hostnameWarnings } from '../core/pod-warnings.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { type FieldError, required } from '../meta/field-error.ts'
+import { checkRange, type Problems } from '../meta/field-checks.ts'
+import { required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind, replicaScale } from '../meta/kind-definition.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { ReplicaSet, ReplicaSetSpec } from '../types.ts'
-import { countProblems, immutableProblems, validateSelectorAndTemplate } from './workload-validation.ts'
+import { immutableProblems, validateSelectorAndTemplate } from './workload-validation.ts'
 
 function setDefaults(replicaSet: ReplicaSet): ReplicaSet {
   const spec = withDefaults<ReplicaSetSpec>(replicaSet.spec ?? { selector: {} }, { replicas: 1 })
@@ -21,11 +22,11 @@ function setDefaults(replicaSet: ReplicaSet): ReplicaSet {
   })
 }
 
-function validate({ spec }: ReplicaSet, features: Features): readonly FieldError[] {
+function validate({ spec }: ReplicaSet, features: Features): Problems {
   if (spec === undefined) return [required('spec.selector')]
   return [
-    ...countProblems(spec.replicas, 'spec.replicas'),
-    ...countProblems(spec.minReadySeconds, 'spec.minReadySeconds'),
+    ...checkRange('spec.replicas', spec.replicas, 0),
+    ...checkRange('spec.minReadySeconds', spec.minReadySeconds, 0),
     ...validateSelectorAndTemplate(spec, 'replicaset', features),
   ]
 }

@@ -9,17 +9,15 @@ import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { fractionWarnings } from '../core/resource-validation.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { checkEach, checkText, collect } from '../meta/field-checks.ts'
-import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEach, checkEnum, checkRange, checkText, collect, type Problems } from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind, replicaScale } from '../meta/kind-definition.ts'
 import { dns1123LabelProblems } from '../meta/names.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { StatefulSet, StatefulSetSpec, StatefulSetUpdateStrategy } from '../types.ts'
-import { countProblems, validateSelectorAndTemplate } from './workload-validation.ts'
+import { validateSelectorAndTemplate } from './workload-validation.ts'
 
-const strategies = ['OnDelete', 'RollingUpdate']
-const managementPolicies = ['OrderedReady', 'Parallel']
 const retentionPolicies = ['Delete', 'Retain']
 const updateText =
   "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"
@@ -56,46 +54,28 @@ function setDefaults(statefulSet: StatefulSet): StatefulSet {
   })
 }
 
-function validateStrategy(strategy: StatefulSetUpdateStrategy | undefined): FieldError[] {
-  const type = strategy?.type ?? ''
-  const field = 'spec.updateStrategy'
-  if (!strategies.includes(type)) return [notSupported(`${field}.type`, type, strategies)]
-  if (type === 'OnDelete') {
-    return strategy?.rollingUpdate === undefined
-      ? []
-      : [
-          invalidValue(
-            `${field}.rollingUpdate`,
-            strategy.rollingUpdate,
-            "only allowed for updateStrategy 'RollingUpdate'",
-          ),
-        ]
-  }
-  return countProblems(strategy?.rollingUpdate?.partition, `${field}.rollingUpdate.partition`)
+function validateStrategy({ type = '', rollingUpdate }: StatefulSetUpdateStrategy = {}): Problems {
+  const at = 'spec.updateStrategy.rollingUpdate'
+  if (type === 'RollingUpdate') return checkRange(`${at}.partition`, rollingUpdate?.partition, 0)
+  if (type === 'OnDelete' && rollingUpdate)
+    return [invalidValue(at, rollingUpdate, "only allowed for updateStrategy 'RollingUpdate'")]
+  return checkEnum('spec.updateStrategy.type', type, ['OnDelete', 'RollingUpdate'])
 }
 
-function validate({ spec }: StatefulSet, features: Features): readonly FieldError[] {
+function validate({ spec }: StatefulSet, features: Features): Problems {
   if (spec === undefined) return [required('spec.selector')]
-  const policy = spec.podManagementPolicy ?? ''
   const { whenDeleted = '', whenScaled = '' } = spec.persistentVolumeClaimRetentionPolicy ?? {}
-  const retention = 'spec.persistentVolumeClaimRetentionPolicy'
-  return [
-    ...(managementPolicies.includes(policy)
-      ? []
-      : [notSupported('spec.podManagementPolicy', policy, managementPolicies)]),
-    ...validateStrategy(spec.updateStrategy),
-    ...checkText('spec.serviceName', spec.serviceName || undefined, dns1123LabelProblems),
-    ...(retentionPolicies.includes(whenDeleted)
-      ? []
-      : [notSupported(`${retention}.whenDeleted`, whenDeleted, retentionPolicies)]),
-    ...(retentionPolicies.includes(whenScaled)
-      ? []
-      : [notSupported(`${retention}.whenScaled`, whenScaled, retentionPolicies)]),
-    ...countProblems(spec.replicas, 'spec.replicas'),
-    ...countProblems(spec.minReadySeconds, 'spec.minReadySeconds'),
-    ...countProblems(spec.ordinals?.start, 'spec.ordinals.start'),
-    ...validateSelectorAndTemplate(spec, 'statefulset', features),
-  ]
+  return collect(
+    checkEnum('spec.podManagementPolicy', spec.podManagementPolicy ?? '', ['OrderedReady', 'Parallel']),
+    validateStrategy(spec.updateStrategy),
+    checkText('spec.serviceName', spec.serviceName || undefined, dns1123LabelProblems),
+    checkEnum('spec.persistentVolumeClaimRetentionPolicy.whenDeleted', whenDeleted, retentionPolicies),
+    checkEnum('spec.persistentVolumeClaimRetentionPolicy.whenScaled', whenScaled, retentionPolicies),
+    checkRange('spec.replicas', spec.replicas, 0),
+    checkRange('spec.minReadySeconds', spec.minReadySeconds, 0),
+    checkRange('spec.ordinals.start', spec.ordinals?.start, 0),
+    validateSelectorAndTemplate(spec, 'statefulset', features),
+  )
 }
 
 /** Returns `spec` with its mutable fields copied from `other`. */
@@ -111,7 +91,7 @@ function withMutableFieldsOf(spec: StatefulSetSpec, other: StatefulSetSpec): Sta
   })
 }
 
-function validateUpdate(next: StatefulSet, previous: StatefulSet): readonly FieldError[] {
+function validateUpdate(next: StatefulSet, previous: StatefulSet): Problems {
   if (next.spec === undefined || previous.spec === undefined) return []
   // Up to 0.2.0, templates were stored with all the defaults of a claim.
   const comparable = (spec: StatefulSetSpec): StatefulSetSpec =>

@@ -4,7 +4,7 @@
  * Source: kubernetes pkg/apis/apps/validation/validation.go.
  */
 import type { Features } from '../features.ts'
-import type { FieldError } from '../meta/field-error.ts'
+import { checkRange, collect, type Problems } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { parsePercent } from '../meta/int-or-string.ts'
 import { deepEqual } from '../meta/json.ts'
@@ -12,10 +12,8 @@ import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import type { LabelSelector, PersistentVolumeClaim, PodTemplateSpec } from '../types.ts'
 import { validateWorkloadTemplate } from '../core/pod-spec-validation.ts'
 
-/** Whether the selector is set and non-empty. */
-function isUsable(selector: LabelSelector | undefined): selector is LabelSelector {
-  const count = Object.keys(selector?.matchLabels ?? {}).length + (selector?.matchExpressions ?? []).length
-  return selector !== undefined && count > 0
+function isEmpty({ matchLabels = {}, matchExpressions = [] }: LabelSelector): boolean {
+  return Object.keys(matchLabels).length + matchExpressions.length === 0
 }
 
 interface Selecting {
@@ -35,33 +33,20 @@ function withClaimVolumes({ template, volumeClaimTemplates }: Selecting): PodTem
 }
 
 /** Validates `spec.selector` and the template, and checks that they match. */
-export function validateSelectorAndTemplate(
-  spec: Selecting,
-  kindWord: string,
-  features: Features,
-): FieldError[] {
+export function validateSelectorAndTemplate(spec: Selecting, kindWord: string, features: Features): Problems {
   const { selector } = spec
-  const problems: FieldError[] = []
-  if (selector === undefined) problems.push(required('spec.selector'))
-  else problems.push(...validateLabelSelector(selector, 'spec.selector'))
-  if (selector !== undefined && !isUsable(selector)) {
-    problems.push(invalidValue('spec.selector', selector, `empty selector is invalid for ${kindWord}`))
-  }
-  if (isUsable(selector) && problems.length === 0) {
-    problems.push(...validateWorkloadTemplate(withClaimVolumes(spec), selector, 'spec.template', features))
-  }
-  return problems
+  if (selector === undefined) return [required('spec.selector')]
+  const problems = collect(
+    validateLabelSelector(selector, 'spec.selector'),
+    isEmpty(selector) && invalidValue('spec.selector', selector, `empty selector is invalid for ${kindWord}`),
+  )
+  if (problems.length > 0) return problems
+  return validateWorkloadTemplate(withClaimVolumes(spec), selector, 'spec.template', features)
 }
 
-export function countProblems(value: number | undefined, field: string): FieldError[] {
-  return value !== undefined && value < 0
-    ? [invalidValue(field, value, 'must be greater than or equal to 0')]
-    : []
-}
-
-export function countOrPercentProblems(value: number | string | undefined, field: string): FieldError[] {
+export function countOrPercentProblems(value: number | string | undefined, field: string): Problems {
   if (value === undefined) return []
-  if (typeof value === 'number') return countProblems(value, field)
+  if (typeof value === 'number') return checkRange(field, value, 0)
   if (parsePercent(value) !== undefined) return []
   return [
     invalidValue(
@@ -73,7 +58,7 @@ export function countOrPercentProblems(value: number | string | undefined, field
 }
 
 /** Validates a count, or a percentage of at most 100. */
-export function shareProblems(value: number | string | undefined, field: string): FieldError[] {
+export function shareProblems(value: number | string | undefined, field: string): Problems {
   const isAboveAll = typeof value === 'string' && (parsePercent(value) ?? 0) > 100
   return isAboveAll
     ? [invalidValue(field, value, 'must not be greater than 100%')]
@@ -85,6 +70,6 @@ export function isZeroCount(value: number | string | undefined): boolean {
   return value === 0 || (typeof value === 'string' && parsePercent(value) === 0)
 }
 
-export function immutableProblems(next: unknown, previous: unknown, field: string): FieldError[] {
+export function immutableProblems(next: unknown, previous: unknown, field: string): Problems {
   return deepEqual(next, previous) ? [] : [invalidValue(field, next ?? null, 'field is immutable')]
 }

@@ -6,8 +6,8 @@
 import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none, unknownText, unset } from '../meta/columns.ts'
-import { checkEach, collect } from '../meta/field-checks.ts'
-import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
+import { checkEach, checkRange, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { invalidValue } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { pathSegmentProblems } from '../meta/names.ts'
@@ -69,32 +69,22 @@ interface Bounds {
 }
 
 /** Validation shared by v1 and v2. */
-export function validateAutoscalerBounds(spec: Bounds | undefined, { minor }: Features): FieldError[] {
+export function validateAutoscalerBounds(spec: Bounds | undefined, { minor }: Features): Problems {
   const { minReplicas, maxReplicas = 0, scaleTargetRef } = spec ?? {}
-  const problems: FieldError[] = []
-  if (minReplicas !== undefined && minReplicas < 1) {
-    problems.push(invalidValue('spec.minReplicas', minReplicas, 'must be greater than or equal to 1'))
-  }
-  if (maxReplicas < 1) problems.push(invalidValue('spec.maxReplicas', maxReplicas, 'must be greater than 0'))
-  if (minReplicas !== undefined && maxReplicas < minReplicas) {
-    problems.push(
-      invalidValue('spec.maxReplicas', maxReplicas, 'must be greater than or equal to `minReplicas`'),
-    )
-  }
-  for (const field of ['kind', 'name'] as const) {
-    const value = scaleTargetRef?.[field] ?? ''
-    const at = `spec.scaleTargetRef.${field}`
-    if (value === '') problems.push(required(at))
-    else problems.push(...pathSegmentProblems(value).map((text) => invalidValue(at, value, text)))
-  }
-  const { apiVersion = '', kind } = scaleTargetRef ?? {}
+  const { apiVersion = '', kind, name } = scaleTargetRef ?? {}
   // Of the core kinds, only ReplicationController can be scaled.
   const form = kind === 'ReplicationController' ? /^[^/]*\/?[^/]*$/ : /^[^/]+\/[^/]*$/
-  if (minor >= 34 && !form.test(apiVersion))
-    problems.push(
+  return collect(
+    checkRange('spec.minReplicas', minReplicas, 1),
+    maxReplicas < 1 && invalidValue('spec.maxReplicas', maxReplicas, 'must be greater than 0'),
+    maxReplicas < (minReplicas ?? maxReplicas) &&
+      invalidValue('spec.maxReplicas', maxReplicas, 'must be greater than or equal to `minReplicas`'),
+    requireText('spec.scaleTargetRef.kind', kind, pathSegmentProblems),
+    requireText('spec.scaleTargetRef.name', name, pathSegmentProblems),
+    minor >= 34 &&
+      !form.test(apiVersion) &&
       invalidValue('spec.scaleTargetRef.apiVersion', apiVersion, 'apiVersion must specify API group'),
-    )
-  return problems
+  )
 }
 
 /** `Deployment/web` */

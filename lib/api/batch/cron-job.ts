@@ -3,12 +3,19 @@
  *
  * Source: kubernetes pkg/apis/batch/v1/defaults.go, pkg/apis/batch/validation/validation.go.
  */
-import { countProblems } from '../apps/workload-validation.ts'
 import { hostnameWarnings } from '../core/pod-warnings.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, none, workloadColumns } from '../meta/columns.ts'
-import { forbidFields } from '../meta/field-checks.ts'
-import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import {
+  checkEnum,
+  checkRange,
+  checkText,
+  collect,
+  forbidFields,
+  type Problems,
+  requireText,
+} from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { age } from '../meta/time.ts'
@@ -19,7 +26,6 @@ import { isIanaName } from './time-zone.ts'
 
 /** Longer names leave no room for the job's suffix. */
 const nameMax = 52
-const concurrencyPolicies = ['Allow', 'Forbid', 'Replace']
 
 function setDefaults(cronJob: CronJob): CronJob {
   const given: CronJobSpec = cronJob.spec ?? { schedule: '', jobTemplate: {} }
@@ -37,62 +43,44 @@ function setDefaults(cronJob: CronJob): CronJob {
   })
 }
 
-function scheduleProblems(schedule: string | undefined): FieldError[] {
-  const field = 'spec.schedule'
-  if (schedule === undefined || schedule === '') return [required(field)]
-  if (schedule.includes('TZ'))
-    return [invalidValue(field, schedule, 'cannot use TZ or CRON_TZ in schedule, use timeZone field instead')]
+function scheduleProblems(schedule: string): readonly string[] {
+  if (schedule.includes('TZ')) return ['cannot use TZ or CRON_TZ in schedule, use timeZone field instead']
   try {
     parseCron(schedule)
     return []
   } catch (error) {
-    if (error instanceof CronError) return [invalidValue(field, schedule, error.message)]
+    if (error instanceof CronError) return [error.message]
     throw error
   }
 }
 
-function zoneProblems(zone: string | undefined): FieldError[] {
-  if (zone === undefined) return []
-  const field = 'spec.timeZone'
-  if (zone === '') return [invalidValue(field, zone, 'timeZone must be nil or non-empty string')]
+function zoneProblems(zone: string): readonly string[] {
+  if (zone === '') return ['timeZone must be nil or non-empty string']
   if (zone.toLowerCase() === 'local')
-    return [
-      invalidValue(
-        field,
-        zone,
-        'timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones',
-      ),
-    ]
-  return isIanaName(zone) ? [] : [invalidValue(field, zone, `unknown time zone ${zone}`)]
+    return ['timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones']
+  return isIanaName(zone) ? [] : [`unknown time zone ${zone}`]
 }
 
-function validate({ spec, metadata }: CronJob, features: Features): readonly FieldError[] {
+function validate({ spec, metadata: { name = '' } }: CronJob, features: Features): Problems {
   if (spec === undefined) return [required('spec.schedule')]
-  const policy = spec.concurrencyPolicy ?? ''
-  const name = metadata.name ?? ''
-  const jobSpec = spec.jobTemplate?.spec
-  return [
-    ...scheduleProblems(spec.schedule),
-    ...zoneProblems(spec.timeZone),
-    ...countProblems(spec.startingDeadlineSeconds, 'spec.startingDeadlineSeconds'),
-    ...countProblems(spec.successfulJobsHistoryLimit, 'spec.successfulJobsHistoryLimit'),
-    ...countProblems(spec.failedJobsHistoryLimit, 'spec.failedJobsHistoryLimit'),
-    ...(concurrencyPolicies.includes(policy)
-      ? []
-      : [notSupported('spec.concurrencyPolicy', policy, concurrencyPolicies)]),
-    ...(jobSpec === undefined
-      ? [required('spec.jobTemplate.spec')]
-      : validateJobSpec(jobSpec, 'spec.jobTemplate.spec', features)),
-    ...forbidFields(
-      'spec.jobTemplate.spec',
+  const [at, jobSpec] = ['spec.jobTemplate.spec', spec.jobTemplate?.spec]
+  return collect(
+    requireText('spec.schedule', spec.schedule, scheduleProblems),
+    checkText('spec.timeZone', spec.timeZone, zoneProblems),
+    checkRange('spec.startingDeadlineSeconds', spec.startingDeadlineSeconds, 0),
+    checkRange('spec.successfulJobsHistoryLimit', spec.successfulJobsHistoryLimit, 0),
+    checkRange('spec.failedJobsHistoryLimit', spec.failedJobsHistoryLimit, 0),
+    checkEnum('spec.concurrencyPolicy', spec.concurrencyPolicy ?? '', ['Allow', 'Forbid', 'Replace']),
+    jobSpec ? validateJobSpec(jobSpec, at, features) : required(at),
+    forbidFields(
+      at,
       jobSpec,
       jobSpec?.manualSelector ? ['selector', 'manualSelector'] : ['selector'],
       '`selector` will be auto-generated',
     ),
-    ...(name.length > nameMax
-      ? [invalidValue('metadata.name', name, `must be no more than ${nameMax} characters`)]
-      : []),
-  ]
+    name.length > nameMax &&
+      invalidValue('metadata.name', name, `must be no more than ${nameMax} characters`),
+  )
 }
 
 export const cronJobs = defineKind<CronJob>({

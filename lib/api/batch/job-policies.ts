@@ -3,8 +3,16 @@
  *
  * Source: kubernetes pkg/apis/batch/validation/validation.go.
  */
-import { countProblems } from '../apps/workload-validation.ts'
-import { type FieldError, invalidValue, notSupported, required, tooMany } from '../meta/field-error.ts'
+import {
+  checkCount,
+  checkEach,
+  checkEnum,
+  checkRange,
+  checkText,
+  collect,
+  type Problems,
+} from '../meta/field-checks.ts'
+import { invalidValue, required, tooMany } from '../meta/field-error.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
 import type { JobSpec, PodFailurePolicyRule, SuccessPolicyRule } from '../types.ts'
 import { parseIndexRanges } from './index-ranges.ts'
@@ -15,124 +23,109 @@ const indexesMax = 100_000
 /** Bounds the size of the index lists in the status of a Job with more than `indexesMax` completions. */
 const largeJobIndexesMax = 10_000
 const actions = ['Count', 'FailIndex', 'FailJob', 'Ignore']
-const operators = ['In', 'NotIn']
-const conditionStatuses = ['False', 'True', 'Unknown']
 
-export function policyProblems(spec: JobSpec, field: string): FieldError[] {
-  return [
-    ...indexLimitProblems(spec, field),
-    ...failurePolicyProblems(spec, `${field}.podFailurePolicy`),
-    ...successPolicyProblems(spec, `${field}.successPolicy`),
-  ]
-}
-
-function indexLimitProblems(spec: JobSpec, field: string): FieldError[] {
-  const { completions = 0, parallelism = 0, backoffLimitPerIndex, maxFailedIndexes } = spec
-  const problems = [...countProblems(maxFailedIndexes, `${field}.maxFailedIndexes`)]
-  if (spec.completionMode !== 'Indexed') {
-    const text = 'requires indexed completion mode'
-    for (const [name, value] of Object.entries({ backoffLimitPerIndex, maxFailedIndexes })) {
-      if (value !== undefined) problems.push(invalidValue(`${field}.${name}`, value, text))
-    }
-    return problems
-  }
-  if (parallelism > indexesMax) {
-    const text = `must be less than or equal to ${indexesMax} when completion mode is Indexed`
-    problems.push(invalidValue(`${field}.parallelism`, parallelism, text))
-  }
-  if (completions > indexesMax && backoffLimitPerIndex !== undefined) {
-    const when = `when completions are above ${indexesMax} and used with backoff limit per index`
-    if (maxFailedIndexes === undefined)
-      problems.push(required(`${field}.maxFailedIndexes`, `must be specified ${when}`))
-    for (const [name, value = 0] of Object.entries({ parallelism, maxFailedIndexes })) {
-      const text = `must be less than or equal to ${largeJobIndexesMax} ${when}`
-      if (value > largeJobIndexesMax) problems.push(invalidValue(`${field}.${name}`, value, text))
-    }
-  }
-  if (maxFailedIndexes === undefined) return problems
-  if (backoffLimitPerIndex === undefined)
-    problems.push(required(`${field}.backoffLimitPerIndex`, 'when maxFailedIndexes is specified'))
-  if (maxFailedIndexes > completions) {
-    const text = 'must be less than or equal to completions'
-    problems.push(invalidValue(`${field}.maxFailedIndexes`, maxFailedIndexes, text))
-  }
-  return problems
-}
-
-function failurePolicyProblems(spec: JobSpec, field: string): FieldError[] {
-  const { podFailurePolicy: policy, template } = spec
-  if (policy === undefined) return []
-  const rules = policy.rules ?? []
-  const problems: FieldError[] = []
-  const restartPolicy = template?.spec?.restartPolicy ?? ''
-  if (restartPolicy !== 'Never') {
-    const text = 'only "Never" is supported when podFailurePolicy is specified'
-    const at = field.replace(/podFailurePolicy$/, 'template.spec.restartPolicy')
-    problems.push(invalidValue(at, restartPolicy, text))
-  }
-  if (rules.length > rulesMax) problems.push(tooMany(`${field}.rules`, rules.length, rulesMax))
-  const names = [...(template?.spec?.containers ?? []), ...(template?.spec?.initContainers ?? [])].map(
-    (container) => container.name,
+export function policyProblems(spec: JobSpec, field: string): Problems {
+  return collect(
+    checkRange(`${field}.maxFailedIndexes`, spec.maxFailedIndexes, 0),
+    indexLimitProblems(spec, field),
+    failurePolicyProblems(spec, field),
+    successPolicyProblems(spec, `${field}.successPolicy`),
   )
-  rules.forEach((rule, index) => {
-    problems.push(...failureRuleProblems(rule, { at: `${field}.rules[${index}]`, names, spec }))
-  })
-  return problems
 }
 
-function failureRuleProblems(
-  { action, onExitCodes, onPodConditions = [] }: PodFailurePolicyRule,
-  { at, names, spec }: { readonly at: string; readonly names: readonly string[]; readonly spec: JobSpec },
-): FieldError[] {
-  const problems: FieldError[] = []
-  if ((action ?? '') === '') problems.push(required(`${at}.action`, `valid values: [${actions.join(' ')}]`))
-  else if (!actions.includes(action)) problems.push(notSupported(`${at}.action`, action, actions))
-  if (action === 'FailIndex' && spec.backoffLimitPerIndex === undefined)
-    problems.push(invalidValue(`${at}.action`, action, 'requires the backoffLimitPerIndex to be set'))
-  if (onExitCodes && onPodConditions.length > 0) {
-    const text = 'specifying both OnExitCodes and OnPodConditions is not supported'
-    problems.push(invalidValue(at, '', text))
-  }
-  if (!onExitCodes && onPodConditions.length === 0)
-    problems.push(invalidValue(at, '', 'specifying one of OnExitCodes and OnPodConditions is required'))
-  if (onExitCodes) problems.push(...exitCodeProblems(onExitCodes, `${at}.onExitCodes`, names))
-  onPodConditions.forEach(({ type, status = 'True' }, index) => {
-    const field = `${at}.onPodConditions[${index}]`
-    for (const text of qualifiedNameProblems(type ?? ''))
-      problems.push(invalidValue(`${field}.type`, type, text))
-    if (!conditionStatuses.includes(status))
-      problems.push(notSupported(`${field}.status`, status, conditionStatuses))
-  })
-  return problems
+function indexLimitProblems(spec: JobSpec, at: string): Problems {
+  const { completions = 0, parallelism = 0, backoffLimitPerIndex, maxFailedIndexes } = spec
+  if (spec.completionMode !== 'Indexed')
+    return Object.entries({ backoffLimitPerIndex, maxFailedIndexes })
+      .filter(([, value]) => value !== undefined)
+      .map(([name, value]) => invalidValue(`${at}.${name}`, value, 'requires indexed completion mode'))
+  const atMost = (name: string, value: number, max: number, what: string) =>
+    value > max && invalidValue(`${at}.${name}`, value, `must be less than or equal to ${what}`)
+  const when = `when completions are above ${indexesMax} and used with backoff limit per index`
+  return collect(
+    atMost('parallelism', parallelism, indexesMax, `${indexesMax} when completion mode is Indexed`),
+    completions > indexesMax &&
+      backoffLimitPerIndex !== undefined &&
+      collect(
+        maxFailedIndexes === undefined && required(`${at}.maxFailedIndexes`, `must be specified ${when}`),
+        atMost('parallelism', parallelism, largeJobIndexesMax, `${largeJobIndexesMax} ${when}`),
+        atMost(
+          'maxFailedIndexes',
+          maxFailedIndexes ?? 0,
+          largeJobIndexesMax,
+          `${largeJobIndexesMax} ${when}`,
+        ),
+      ),
+    maxFailedIndexes !== undefined &&
+      backoffLimitPerIndex === undefined &&
+      required(`${at}.backoffLimitPerIndex`, 'when maxFailedIndexes is specified'),
+    maxFailedIndexes !== undefined &&
+      atMost('maxFailedIndexes', maxFailedIndexes, completions, 'completions'),
+  )
+}
+
+function failurePolicyProblems(spec: JobSpec, field: string): Problems {
+  if (spec.podFailurePolicy === undefined) return []
+  const { rules } = spec.podFailurePolicy
+  const restartPolicy = spec.template?.spec?.restartPolicy ?? ''
+  const text = 'only "Never" is supported when podFailurePolicy is specified'
+  return collect(
+    restartPolicy !== 'Never' && invalidValue(`${field}.template.spec.restartPolicy`, restartPolicy, text),
+    checkCount(`${field}.podFailurePolicy.rules`, rules, rulesMax),
+    checkEach(`${field}.podFailurePolicy.rules`, rules, (at, rule) => failureRuleProblems(rule, at, spec)),
+  )
+}
+
+function failureRuleProblems(rule: PodFailurePolicyRule, at: string, spec: JobSpec): Problems {
+  const { action, onExitCodes, onPodConditions = [] } = rule
+  return collect(
+    action
+      ? checkEnum(`${at}.action`, action, actions)
+      : required(`${at}.action`, `valid values: [${actions.join(' ')}]`),
+    action === 'FailIndex' &&
+      spec.backoffLimitPerIndex === undefined &&
+      invalidValue(`${at}.action`, action, 'requires the backoffLimitPerIndex to be set'),
+    onPodConditions.length > 0
+      ? onExitCodes &&
+          invalidValue(at, '', 'specifying both OnExitCodes and OnPodConditions is not supported')
+      : !onExitCodes && invalidValue(at, '', 'specifying one of OnExitCodes and OnPodConditions is required'),
+    onExitCodes && exitCodeProblems(onExitCodes, `${at}.onExitCodes`, spec),
+    checkEach(`${at}.onPodConditions`, onPodConditions, (field, { type = '', status }) =>
+      collect(
+        checkText(`${field}.type`, type, qualifiedNameProblems),
+        checkEnum(`${field}.status`, status, ['False', 'True', 'Unknown']),
+      ),
+    ),
+  )
 }
 
 function exitCodeProblems(
   codes: NonNullable<PodFailurePolicyRule['onExitCodes']>,
   at: string,
-  names: readonly string[],
-): FieldError[] {
-  const { operator, containerName } = codes
+  { template }: JobSpec,
+): Problems {
   // The decoder drops empty lists.
-  const values = codes.values ?? []
-  const problems: FieldError[] = []
-  if (!operators.includes(operator)) problems.push(notSupported(`${at}.operator`, operator, operators))
-  if (containerName !== undefined && !names.includes(containerName)) {
-    const text = 'must be one of the container or initContainer names in the pod template'
-    problems.push(invalidValue(`${at}.containerName`, containerName, text))
-  }
-  if (values.length === 0)
-    problems.push(invalidValue(`${at}.values`, values, 'at least one value is required'))
-  if (values.length > valuesMax) problems.push(tooMany(`${at}.values`, values.length, valuesMax))
-  values.forEach((value, index) => {
-    if (operator === 'In' && value === 0)
-      problems.push(invalidValue(`${at}.values[${index}]`, value, 'must not be 0 for the In operator'))
-  })
-  if (values.some((value, index) => index > 0 && value <= (values[index - 1] ?? 0)))
-    problems.push(invalidValue(`${at}.values`, values, 'must be ordered, without duplicates'))
-  return problems
+  const { operator = '', containerName, values = [] } = codes
+  const containers = [...(template?.spec?.containers ?? []), ...(template?.spec?.initContainers ?? [])]
+  const text = 'must be one of the container or initContainer names in the pod template'
+  return collect(
+    checkEnum(`${at}.operator`, operator, ['In', 'NotIn']),
+    containerName !== undefined &&
+      !containers.some(({ name }) => name === containerName) &&
+      invalidValue(`${at}.containerName`, containerName, text),
+    values.length === 0 && invalidValue(`${at}.values`, values, 'at least one value is required'),
+    checkCount(`${at}.values`, values, valuesMax),
+    checkEach(`${at}.values`, values, (field, value) =>
+      collect(
+        operator === 'In' && value === 0 && invalidValue(field, value, 'must not be 0 for the In operator'),
+      ),
+    ),
+    values.some((value, index) => index > 0 && value <= (values[index - 1] ?? 0)) &&
+      invalidValue(`${at}.values`, values, 'must be ordered, without duplicates'),
+  )
 }
 
-function successPolicyProblems(spec: JobSpec, field: string): FieldError[] {
+function successPolicyProblems(spec: JobSpec, field: string): Problems {
   const { successPolicy: policy, completions = 0 } = spec
   if (policy === undefined) return []
   const rules = policy.rules ?? []
@@ -146,27 +139,23 @@ function successPolicyProblems(spec: JobSpec, field: string): FieldError[] {
   return rules.flatMap((rule, index) => successRuleProblems(rule, `${field}.rules[${index}]`, completions))
 }
 
-function successRuleProblems(
-  { succeededCount, succeededIndexes }: SuccessPolicyRule,
-  at: string,
-  completions: number,
-): FieldError[] {
+function successRuleProblems(rule: SuccessPolicyRule, at: string, completions: number): Problems {
+  const { succeededCount, succeededIndexes } = rule
   if (succeededCount === undefined && succeededIndexes === undefined)
     return [required(at, 'at least one of succeededCount or succeededIndexes must be specified')]
-  const problems = [...countProblems(succeededCount, `${at}.succeededCount`)]
   const total = succeededIndexes === undefined ? completions : countIndexes(succeededIndexes, completions)
-  if (total === undefined) {
-    const text = 'error parsing succeededIndexes: must be ascending indexes or ranges below completions'
-    problems.push(invalidValue(`${at}.succeededIndexes`, succeededIndexes, text))
-  } else if ((succeededCount ?? 0) > total) {
-    const limit =
-      succeededIndexes === undefined
-        ? `${completions} (the number of specified completions)`
-        : `${total} (the number of indexes in the specified succeededIndexes field)`
-    const text = `must be less than or equal to ${limit}`
-    problems.push(invalidValue(`${at}.succeededCount`, succeededCount, text))
-  }
-  return problems
+  const what =
+    succeededIndexes === undefined
+      ? 'specified completions'
+      : 'indexes in the specified succeededIndexes field'
+  const malformed = 'error parsing succeededIndexes: must be ascending indexes or ranges below completions'
+  const tooLarge = `must be less than or equal to ${total} (the number of ${what})`
+  return collect(
+    checkRange(`${at}.succeededCount`, succeededCount, 0),
+    total === undefined
+      ? invalidValue(`${at}.succeededIndexes`, succeededIndexes, malformed)
+      : (succeededCount ?? 0) > total && invalidValue(`${at}.succeededCount`, succeededCount, tooLarge),
+  )
 }
 
 /** Counts the indexes in a list such as `1,3-5`. Returns undefined if it is malformed or out of range. */

@@ -3,21 +3,33 @@
  *
  * Source: kubernetes pkg/apis/batch/v1/defaults.go, pkg/apis/batch/validation/validation.go.
  */
-import { countProblems } from '../apps/workload-validation.ts'
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { validatePodTemplate } from '../core/pod-spec-validation.ts'
 import type { Features } from '../features.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required, tooLong } from '../meta/field-error.ts'
+import {
+  checkEnum,
+  checkLength,
+  checkRange,
+  checkText,
+  collect,
+  type Problems,
+} from '../meta/field-checks.ts'
+import { required } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { domainPathProblems } from '../meta/names.ts'
 import type { JobSpec, PodFailurePolicy } from '../types.ts'
 import { policyProblems } from './job-policies.ts'
 
 const unlimited = 2 ** 31 - 1
-const completionModes = ['Indexed', 'NonIndexed']
 const managedByMax = 63
-const replacementPolicies = ['Failed', 'TerminatingOrFailed']
+const counts = [
+  'parallelism',
+  'completions',
+  'activeDeadlineSeconds',
+  'backoffLimit',
+  'ttlSecondsAfterFinished',
+  'backoffLimitPerIndex',
+] as const
 
 export function setJobSpecDefaults(spec: JobSpec | undefined): JobSpec {
   const given: JobSpec = spec ?? { template: {} }
@@ -52,41 +64,21 @@ function setPolicyDefaults(policy: PodFailurePolicy): PodFailurePolicy {
   return withFields(policy, { rules: rules ?? [] })
 }
 
-/** Validates `managedBy`, a domain-prefixed path such as `example.com/controller`. */
-function managerProblems(name: string, field: string): FieldError[] {
-  const problems = domainPathProblems(name).map((text) => invalidValue(field, name, text))
-  if (name.length > managedByMax) problems.push(tooLong(field, managedByMax))
-  return problems
-}
-
-export function validateJobSpec(spec: JobSpec, field: string, features: Features): FieldError[] {
-  const policy = spec.template?.spec?.restartPolicy
-  const mode = spec.completionMode ?? 'NonIndexed'
-  const replacement = spec.podReplacementPolicy ?? 'Failed'
-  const problems = [
-    ...countProblems(spec.parallelism, `${field}.parallelism`),
-    ...countProblems(spec.completions, `${field}.completions`),
-    ...countProblems(spec.activeDeadlineSeconds, `${field}.activeDeadlineSeconds`),
-    ...countProblems(spec.backoffLimit, `${field}.backoffLimit`),
-    ...countProblems(spec.ttlSecondsAfterFinished, `${field}.ttlSecondsAfterFinished`),
-    ...countProblems(spec.backoffLimitPerIndex, `${field}.backoffLimitPerIndex`),
-    ...validatePodTemplate(spec.template, `${field}.template`, features),
-  ]
-  if (!completionModes.includes(mode))
-    problems.push(notSupported(`${field}.completionMode`, mode, completionModes))
-  if (mode === 'Indexed' && spec.completions === undefined) {
-    problems.push(required(`${field}.completions`, 'when completion mode is Indexed'))
-  }
-  if (spec.podFailurePolicy !== undefined && replacement !== 'Failed') {
-    problems.push(notSupported(`${field}.podReplacementPolicy`, replacement, ['Failed']))
-  }
-  if (spec.managedBy !== undefined) problems.push(...managerProblems(spec.managedBy, `${field}.managedBy`))
-  problems.push(...policyProblems(spec, field))
-  if (!replacementPolicies.includes(replacement)) {
-    problems.push(notSupported(`${field}.podReplacementPolicy`, replacement, replacementPolicies))
-  }
-  if (policy === 'Always') {
-    problems.push(required(`${field}.template.spec.restartPolicy`, 'valid values: "OnFailure", "Never"'))
-  }
-  return problems
+export function validateJobSpec(spec: JobSpec, at: string, features: Features): Problems {
+  const { completionMode, podReplacementPolicy, managedBy, template } = spec
+  return collect(
+    counts.flatMap((name) => checkRange(`${at}.${name}`, spec[name], 0)),
+    validatePodTemplate(template, `${at}.template`, features),
+    checkEnum(`${at}.completionMode`, completionMode, ['Indexed', 'NonIndexed']),
+    completionMode === 'Indexed' &&
+      spec.completions === undefined &&
+      required(`${at}.completions`, 'when completion mode is Indexed'),
+    spec.podFailurePolicy && checkEnum(`${at}.podReplacementPolicy`, podReplacementPolicy, ['Failed']),
+    checkText(`${at}.managedBy`, managedBy, domainPathProblems),
+    checkLength(`${at}.managedBy`, managedBy, managedByMax),
+    policyProblems(spec, at),
+    checkEnum(`${at}.podReplacementPolicy`, podReplacementPolicy, ['Failed', 'TerminatingOrFailed']),
+    template?.spec?.restartPolicy === 'Always' &&
+      required(`${at}.template.spec.restartPolicy`, 'valid values: "OnFailure", "Never"'),
+  )
 }

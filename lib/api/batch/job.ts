@@ -59,15 +59,16 @@ function prepareForCreate(job: Job): Job {
 function validate(job: Job, features: Features): readonly FieldError[] {
   const { spec } = job
   if (spec === undefined) return [required('spec.template')]
-  const problems = validateJobSpec(spec, 'spec', features)
-  if (spec.selector === undefined) problems.push(required('spec.selector'))
-  else problems.push(...validateLabelSelector(spec.selector, 'spec.selector'))
-  const selector = tryLabelSelectorFrom(spec.selector)
+  const selector = spec.selector && tryLabelSelectorFrom(spec.selector)
   const labels = spec.template?.metadata?.labels
-  if (spec.selector !== undefined && selector !== undefined && !matchesLabels(selector, labels)) {
-    const text = '`selector` does not match template `labels`'
-    problems.push(invalidValue('spec.template.metadata.labels', labels, text))
-  }
+  const text = '`selector` does not match template `labels`'
+  const problems = collect(
+    validateJobSpec(spec, 'spec', features),
+    spec.selector ? validateLabelSelector(spec.selector, 'spec.selector') : required('spec.selector'),
+    selector &&
+      !matchesLabels(selector, labels) &&
+      invalidValue('spec.template.metadata.labels', labels, text),
+  )
   if (spec.manualSelector) return problems
   const generated = generatedLabels(job)
   return collect(

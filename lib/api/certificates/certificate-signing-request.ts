@@ -7,8 +7,8 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
 import { isConditionTrue } from '../meta/conditions.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, invalidValue, notSupported, required, tooLong } from '../meta/field-error.ts'
+import { checkEach, checkEnum, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
+import { invalidValue, required, tooLong } from '../meta/field-error.ts'
 import { withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
@@ -26,31 +26,20 @@ const expirationSecondsMin = 600
 const signerNameText = 'must be a fully qualified domain and path of the form "example.com/signer-name"'
 const signerNameLengthMax = 571
 
-function validate({ spec }: CertificateSigningRequest): readonly FieldError[] {
-  const seconds = spec?.expirationSeconds
-  const given = spec?.usages ?? []
-  const firstIndexes = new Map(given.map((usage, index) => [usage, index] as const).reverse())
-  return [
-    ...requestProblems(spec?.request ?? ''),
-    ...signerNameProblems(spec?.signerName ?? ''),
-    ...(given.length === 0 ? [required('spec.usages')] : []),
-    ...given.flatMap((usage, index) => [
-      ...(usages.includes(usage) ? [] : [notSupported(`spec.usages[${index}]`, usage, usages)]),
-      ...(firstIndexes.get(usage) !== index ? [duplicate(`spec.usages[${index}]`, usage)] : []),
-    ]),
-    ...(seconds !== undefined && seconds < expirationSecondsMin
-      ? [
-          invalidValue(
-            'spec.expirationSeconds',
-            seconds,
-            'may not specify a duration less than 600 seconds (10 minutes)',
-          ),
-        ]
-      : []),
-  ]
+function validate({ spec }: CertificateSigningRequest): Problems {
+  const seconds = spec?.expirationSeconds ?? expirationSecondsMin
+  const text = 'may not specify a duration less than 600 seconds (10 minutes)'
+  return collect(
+    requestProblems(spec?.request ?? ''),
+    signerNameProblems(spec?.signerName ?? ''),
+    !spec?.usages?.length && required('spec.usages'),
+    checkEach('spec.usages', spec?.usages, (at, usage) => checkEnum(at, usage, usages)),
+    checkUnique('spec.usages', spec?.usages),
+    seconds < expirationSecondsMin && invalidValue('spec.expirationSeconds', seconds, text),
+  )
 }
 
-function requestProblems(request: string): readonly FieldError[] {
+function requestProblems(request: string): Problems {
   try {
     parseCertificateRequest(request)
     return []
@@ -59,7 +48,7 @@ function requestProblems(request: string): readonly FieldError[] {
   }
 }
 
-function signerNameProblems(name: string): readonly FieldError[] {
+function signerNameProblems(name: string): Problems {
   const field = 'spec.signerName'
   if (name === '') return [required(field)]
   if (name === 'kubernetes.io/legacy-unknown')

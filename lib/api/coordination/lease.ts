@@ -4,22 +4,17 @@
  * Source: pkg/apis/coordination/validation.
  */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
+import { checkRange, collect, type Problems } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { Lease } from '../types.ts'
 
-function validate({ spec }: Lease): readonly FieldError[] {
-  const problems: FieldError[] = []
-  const duration = spec?.leaseDurationSeconds
-  const transitions = spec?.leaseTransitions
-  if (duration !== undefined && duration <= 0) {
-    problems.push(invalidValue('spec.leaseDurationSeconds', duration, 'must be greater than 0'))
-  }
-  if (transitions !== undefined && transitions < 0) {
-    problems.push(invalidValue('spec.leaseTransitions', transitions, 'must be greater than or equal to 0'))
-  }
-  return problems
+function validate({ spec = {} }: Lease): Problems {
+  const { leaseDurationSeconds: duration = 1, leaseTransitions } = spec
+  return collect(
+    duration <= 0 && invalidValue('spec.leaseDurationSeconds', duration, 'must be greater than 0'),
+    checkRange('spec.leaseTransitions', leaseTransitions, 0),
+  )
 }
 
 export const leases = defineKind<Lease>({

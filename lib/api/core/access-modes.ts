@@ -1,6 +1,6 @@
 /** Access modes of volumes and claims. */
-import type { FieldError } from '../meta/field-error.ts'
-import { notSupported, required } from '../meta/field-error.ts'
+import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { forbiddenField, required } from '../meta/field-error.ts'
 
 const modes = ['ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOnce', 'ReadWriteOncePod']
 const shortModes: Readonly<Record<string, string>> = {
@@ -20,19 +20,13 @@ export function accessModesText(accessModes: readonly string[] | undefined): str
 }
 
 /** Requires at least one valid mode. ReadWriteOncePod cannot be combined with others. */
-export function validateAccessModes(accessModes: readonly string[] | undefined, field: string): FieldError[] {
-  const given = accessModes ?? []
-  if (given.length === 0)
+export function validateAccessModes(accessModes: readonly string[] | undefined, field: string): Problems {
+  if (!accessModes?.length)
     return [required(field, field.startsWith('spec') ? 'at least 1 access mode is required' : '')]
-  const problems = given
-    .filter((mode) => !modes.includes(mode))
-    .map((mode) => notSupported(field, mode, modes))
-  if (given.length > 1 && given.includes('ReadWriteOncePod')) {
-    problems.push({
-      type: 'FieldValueForbidden',
-      field,
-      message: 'Forbidden: may not use ReadWriteOncePod with other access modes',
-    })
-  }
-  return problems
+  return collect(
+    accessModes.flatMap((mode) => checkEnum(field, mode, modes)),
+    accessModes.length > 1 &&
+      accessModes.includes('ReadWriteOncePod') &&
+      forbiddenField(field, 'may not use ReadWriteOncePod with other access modes'),
+  )
 }

@@ -3,8 +3,8 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePersistentVolumeClaimSpec).
  */
-import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
-import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEnum, checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual } from '../meta/json.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
@@ -12,41 +12,35 @@ import { tryParseQuantity } from '../meta/quantity.ts'
 import type { PersistentVolumeClaimSpec, TypedLocalObjectReference } from '../types.ts'
 import { validateAccessModes } from './access-modes.ts'
 
-const volumeModes = ['Block', 'Filesystem']
-
-export function volumeModeProblems(mode: string | undefined, field: string): readonly FieldError[] {
-  return mode === undefined || volumeModes.includes(mode) ? [] : [notSupported(field, mode, volumeModes)]
+export function volumeModeProblems(mode: string | undefined, field: string): Problems {
+  return checkEnum(field, mode, ['Block', 'Filesystem'])
 }
 
 /** Validates a class name if one is set. */
-export function classNameProblems(name: string | undefined, field: string): readonly FieldError[] {
-  return name === undefined || name === ''
-    ? []
-    : dns1123SubdomainProblems(name).map((text) => invalidValue(field, name, text))
+export function classNameProblems(name: string | undefined, field: string): Problems {
+  return checkText(field, name || undefined, dns1123SubdomainProblems)
 }
 
-export function validateClaimSpec(
-  spec: PersistentVolumeClaimSpec | undefined,
-  field: string,
-): readonly FieldError[] {
+export function validateClaimSpec(spec: PersistentVolumeClaimSpec | undefined, field: string): Problems {
   if (spec === undefined) return [required(field)]
-  const storage = spec.resources?.requests?.['storage']
-  const quantity = tryParseQuantity(storage)
-  const problems = [
-    ...validateAccessModes(spec.accessModes, `${field}.accessModes`),
-    ...validateLabelSelector(spec.selector, `${field}.selector`),
-    ...dataSourceProblems(`${field}.dataSource`, spec.dataSource),
-    ...dataSourceProblems(`${field}.dataSourceRef`, spec.dataSourceRef),
-    ...classNameProblems(spec.storageClassName, `${field}.storageClassName`),
-    ...volumeModeProblems(spec.volumeMode, `${field}.volumeMode`),
-  ]
   const { dataSource, dataSourceRef } = spec
-  if (dataSource && dataSourceRef && !deepEqual(dataSource, dataSourceRef))
-    problems.push(invalidValue(field, `${field}.dataSource`, 'must match dataSourceRef'))
-  if (storage === undefined) problems.push(required(`${field}.resources[storage]`))
-  else if (quantity === undefined || quantity.nano <= 0n)
-    problems.push(invalidValue(`${field}.resources[storage]`, String(storage), 'must be greater than zero'))
-  return problems
+  const [at, storage] = [`${field}.resources[storage]`, spec.resources?.requests?.['storage']]
+  const isPositive = (tryParseQuantity(storage)?.nano ?? 0n) > 0n
+  return collect(
+    validateAccessModes(spec.accessModes, `${field}.accessModes`),
+    validateLabelSelector(spec.selector, `${field}.selector`),
+    dataSourceProblems(`${field}.dataSource`, dataSource),
+    dataSourceProblems(`${field}.dataSourceRef`, dataSourceRef),
+    classNameProblems(spec.storageClassName, `${field}.storageClassName`),
+    volumeModeProblems(spec.volumeMode, `${field}.volumeMode`),
+    dataSource &&
+      dataSourceRef &&
+      !deepEqual(dataSource, dataSourceRef) &&
+      invalidValue(field, `${field}.dataSource`, 'must match dataSourceRef'),
+    storage === undefined
+      ? required(at)
+      : !isPositive && invalidValue(at, String(storage), 'must be greater than zero'),
+  )
 }
 
 function dataSourceProblems(at: string, source: TypedLocalObjectReference | undefined): Problems {

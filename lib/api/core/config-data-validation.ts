@@ -3,8 +3,8 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, invalidValue, tooLong } from '../meta/field-error.ts'
+import { checkText, type Problems } from '../meta/field-checks.ts'
+import { forbiddenField, tooLong } from '../meta/field-error.ts'
 import { deepEqual } from '../meta/json.ts'
 import { configMapKeyProblems } from '../meta/names.ts'
 
@@ -13,10 +13,8 @@ const dataMaxBytes = 1024 * 1024
 
 type Data = { readonly [key: string]: string } | undefined
 
-export function validateKeys(data: Data, field: string): FieldError[] {
-  return Object.keys(data ?? {}).flatMap((key) =>
-    configMapKeyProblems(key).map((text) => invalidValue(`${field}[${key}]`, key, text)),
-  )
+export function validateKeys(data: Data, field: string): Problems {
+  return Object.keys(data ?? {}).flatMap((key) => checkText(`${field}[${key}]`, key, configMapKeyProblems))
 }
 
 /** The decoded length of a base64 string. */
@@ -25,7 +23,7 @@ export function base64Bytes(text: string): number {
   return Math.floor((text.length * 3) / 4) - padding
 }
 
-export function sizeProblems(bytes: number, field: string): FieldError[] {
+export function sizeProblems(bytes: number, field: string): Problems {
   return bytes > dataMaxBytes ? [tooLong(field, dataMaxBytes)] : []
 }
 
@@ -38,13 +36,9 @@ interface ImmutableData {
 const immutableText = 'field is immutable when `immutable` is set'
 
 /** Rejects changes to an object that is marked `immutable`. */
-export function validateImmutable(next: ImmutableData, previous: ImmutableData): FieldError[] {
+export function validateImmutable(next: ImmutableData, previous: ImmutableData): Problems {
   if (previous.immutable !== true) return []
-  const problems: FieldError[] = []
-  if (next.immutable !== true) problems.push(forbiddenField('immutable', immutableText))
-  for (const field of ['data', 'binaryData'] as const) {
-    if (!deepEqual(next[field] ?? {}, previous[field] ?? {}))
-      problems.push(forbiddenField(field, immutableText))
-  }
-  return problems
+  return (['immutable', 'data', 'binaryData'] as const)
+    .filter((field) => !deepEqual(next[field] ?? {}, previous[field] ?? {}))
+    .map((field) => forbiddenField(field, immutableText))
 }

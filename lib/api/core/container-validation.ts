@@ -5,7 +5,9 @@
  */
 import {
   checkEach,
+  checkEnum,
   checkPort,
+  checkRange,
   checkText,
   checkUnique,
   collect,
@@ -14,15 +16,8 @@ import {
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
-import {
-  duplicate,
-  type FieldError,
-  forbiddenField,
-  invalidValue,
-  notSupported,
-  required,
-} from '../meta/field-error.ts'
-import { dns1123LabelProblems, portNameProblems, portNumberProblems } from '../meta/names.ts'
+import { duplicate, invalidValue, required } from '../meta/field-error.ts'
+import { dns1123LabelProblems, portNameProblems } from '../meta/names.ts'
 import type {
   Container,
   ContainerPort,
@@ -38,8 +33,15 @@ import { validateResources } from './resource-validation.ts'
 export const protocols = ['SCTP', 'TCP', 'UDP']
 const pullPolicies = ['Always', 'IfNotPresent', 'Never']
 const messagePolicies = ['FallbackToLogsOnError', 'File']
-
-const schemes = ['HTTP', 'HTTPS']
+const handlerKinds = ['exec', 'httpGet', 'tcpSocket', 'grpc', 'sleep'] as const
+const probeCounts = [
+  'initialDelaySeconds',
+  'timeoutSeconds',
+  'periodSeconds',
+  'successThreshold',
+  'failureThreshold',
+] as const
+const probesAndHooks = ['livenessProbe', 'readinessProbe', 'startupProbe', 'lifecycle'] as const
 
 function validatePorts(
   ports: readonly ContainerPort[] | undefined,
@@ -63,62 +65,42 @@ function validatePorts(
   )
 }
 
-function validatePortReference(port: number | string | undefined, field: string): FieldError[] {
-  if (typeof port === 'string') return portNameProblems(port).map((text) => invalidValue(field, port, text))
-  return portNumberProblems(port ?? 0).map((text) => invalidValue(field, port ?? 0, text))
+export function validatePortReference(port: number | string | undefined, field: string): Problems {
+  return typeof port === 'string' ? checkText(field, port, portNameProblems) : checkPort(field, port ?? 0)
 }
 
-function validateHandler(handler: Probe | LifecycleHandler, field: string): FieldError[] {
-  const problems: FieldError[] = []
-  const kinds = ['exec', 'httpGet', 'tcpSocket', 'grpc', 'sleep'] as const
-  const { exec, httpGet, tcpSocket } = handler
-  const given = kinds.filter(
-    (kind) =>
-      kind in handler && Object.entries(handler).some(([key, value]) => key === kind && value !== undefined),
-  )
-  if (given.length === 0) problems.push(required(field, 'must specify a handler type'))
-  for (const extra of given.slice(1))
-    problems.push(forbiddenField(`${field}.${extra}`, 'may not specify more than 1 handler type'))
-  if (exec !== undefined && (exec.command ?? []).length === 0)
-    problems.push(required(`${field}.exec.command`))
-  if (httpGet !== undefined) {
-    if ((httpGet.path ?? '') === '') problems.push(required(`${field}.httpGet.path`))
-    problems.push(...validatePortReference(httpGet.port, `${field}.httpGet.port`))
-    problems.push(
-      ...checkEach(`${field}.httpGet.httpHeaders`, httpGet.httpHeaders, (at, { name }) =>
-        requireText(`${at}.name`, name, headerNameProblems),
+function validateHandler(handler: Probe & LifecycleHandler, at: string): Problems {
+  const { exec, httpGet, tcpSocket, grpc } = handler
+  const given = handlerKinds.filter((kind) => handler[kind] !== undefined)
+  return collect(
+    given.length === 0 && required(at, 'must specify a handler type'),
+    forbidFields(at, handler, given.slice(1), 'may not specify more than 1 handler type'),
+    exec && !exec.command?.length && required(`${at}.exec.command`),
+    httpGet &&
+      collect(
+        requireText(`${at}.httpGet.path`, httpGet.path),
+        validatePortReference(httpGet.port, `${at}.httpGet.port`),
+        checkEach(`${at}.httpGet.httpHeaders`, httpGet.httpHeaders, (field, { name }) =>
+          requireText(`${field}.name`, name, headerNameProblems),
+        ),
+        checkEnum(`${at}.httpGet.scheme`, httpGet.scheme ?? '', ['HTTP', 'HTTPS']),
       ),
-    )
-    if (!schemes.includes(httpGet.scheme ?? ''))
-      problems.push(notSupported(`${field}.httpGet.scheme`, httpGet.scheme, schemes))
-  }
-  if (tcpSocket !== undefined)
-    problems.push(...validatePortReference(tcpSocket.port, `${field}.tcpSocket.port`))
-  if ('grpc' in handler && handler.grpc !== undefined)
-    problems.push(...validatePortReference(handler.grpc.port, `${field}.grpc.port`))
-  return problems
+    tcpSocket && validatePortReference(tcpSocket.port, `${at}.tcpSocket.port`),
+    grpc && validatePortReference(grpc.port, `${at}.grpc.port`),
+  )
 }
 
-function validateProbe(probe: Probe | undefined, field: string, mustSucceedOnce: boolean): FieldError[] {
+function validateProbe(probe: Probe | undefined, at: string, mustSucceedOnce: boolean): Problems {
   if (probe === undefined) return []
-  const problems = validateHandler(probe, field)
-  const counts = [
-    'initialDelaySeconds',
-    'timeoutSeconds',
-    'periodSeconds',
-    'successThreshold',
-    'failureThreshold',
-  ] as const
-  for (const name of counts) {
-    if ((probe[name] ?? 0) < 0)
-      problems.push(invalidValue(`${field}.${name}`, probe[name], 'must be greater than or equal to 0'))
-  }
-  const grace = probe.terminationGracePeriodSeconds
-  if (grace !== undefined && grace <= 0)
-    problems.push(invalidValue(`${field}.terminationGracePeriodSeconds`, grace, 'must be greater than 0'))
-  if (mustSucceedOnce && probe.successThreshold !== 1)
-    problems.push(invalidValue(`${field}.successThreshold`, probe.successThreshold, 'must be 1'))
-  return problems
+  const { terminationGracePeriodSeconds: grace = 1, successThreshold } = probe
+  return collect(
+    validateHandler(probe, at),
+    probeCounts.flatMap((name) => checkRange(`${at}.${name}`, probe[name], 0)),
+    grace <= 0 && invalidValue(`${at}.terminationGracePeriodSeconds`, grace, 'must be greater than 0'),
+    mustSucceedOnce &&
+      successThreshold !== 1 &&
+      invalidValue(`${at}.successThreshold`, successThreshold, 'must be 1'),
+  )
 }
 
 interface ContainerContext {
@@ -147,42 +129,28 @@ function validateProbes(container: Container | EphemeralContainer, at: string, p
 export function validateContainer(
   container: Container | EphemeralContainer,
   at: string,
-  context: ContainerContext,
-): FieldError[] {
-  const problems: FieldError[] = []
-  const name = container.name ?? ''
-  const image = container.image ?? ''
-  if (name === '') problems.push(required(`${at}.name`))
-  else problems.push(...dns1123LabelProblems(name).map((text) => invalidValue(`${at}.name`, name, text)))
-  if (image === '') problems.push(required(`${at}.image`))
-  else if (image.trim() !== image)
-    problems.push(invalidValue(`${at}.image`, image, 'must not have leading or trailing whitespace'))
-  if (!messagePolicies.includes(container.terminationMessagePolicy ?? '')) {
-    problems.push(
-      notSupported(`${at}.terminationMessagePolicy`, container.terminationMessagePolicy, messagePolicies),
-    )
-  }
-  if (!pullPolicies.includes(container.imagePullPolicy ?? '')) {
-    problems.push(notSupported(`${at}.imagePullPolicy`, container.imagePullPolicy, pullPolicies))
-  }
-  if (context.probesForbidden !== undefined) {
-    for (const field of ['livenessProbe', 'readinessProbe', 'startupProbe', 'lifecycle'] as const) {
-      if (container[field] !== undefined)
-        problems.push(forbiddenField(`${at}.${field}`, context.probesForbidden))
-    }
-  } else problems.push(...validateProbes(container, at, context.pod))
-  return [
-    ...problems,
-    ...validatePorts(container.ports, `${at}.ports`, context.pod),
-    ...validateEnvironment(at, container),
-    ...validateMounts(at, container, context.pod.volumes ?? []),
-    ...resizePolicyProblems(`${at}.resizePolicy`, container.resizePolicy, context.pod),
-    ...validateResources(container.resources, `${at}.resources`),
-  ]
+  { pod, probesForbidden }: ContainerContext,
+): Problems {
+  return collect(
+    requireText(`${at}.name`, container.name, dns1123LabelProblems),
+    requireText(`${at}.image`, container.image, (image) =>
+      image.trim() === image ? [] : ['must not have leading or trailing whitespace'],
+    ),
+    checkEnum(`${at}.terminationMessagePolicy`, container.terminationMessagePolicy ?? '', messagePolicies),
+    checkEnum(`${at}.imagePullPolicy`, container.imagePullPolicy ?? '', pullPolicies),
+    probesForbidden === undefined
+      ? validateProbes(container, at, pod)
+      : forbidFields(at, container, probesAndHooks, probesForbidden),
+    validatePorts(container.ports, `${at}.ports`, pod),
+    validateEnvironment(at, container),
+    validateMounts(at, container, pod.volumes ?? []),
+    resizePolicyProblems(`${at}.resizePolicy`, container.resizePolicy, pod),
+    validateResources(container.resources, `${at}.resources`),
+  )
 }
 
 /** Host ports must be unique within a pod. */
-export function validateHostPorts(containers: readonly Container[], field: string): FieldError[] {
+export function validateHostPorts(containers: readonly Container[], field: string): Problems {
   const taken = new Set<string>()
   return containers.flatMap((container, index) =>
     (container.ports ?? []).flatMap((port, portIndex) => {

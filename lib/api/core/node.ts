@@ -7,15 +7,15 @@ import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none, unknownText } from '../meta/columns.ts'
 import { findCondition } from '../meta/conditions.ts'
-import { checkEach, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
 import {
-  duplicate,
-  type FieldError,
-  forbiddenField,
-  invalidValue,
-  notSupported,
-  required,
-} from '../meta/field-error.ts'
+  checkEach,
+  checkText,
+  checkUnique,
+  collect,
+  type Problems,
+  requireEnum,
+} from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue } from '../meta/field-error.ts'
 import { dualStackProblems, ipBlockProblems, ipBlockWarnings } from '../meta/ip-validation.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -41,42 +41,33 @@ function setDefaults(node: Node): Node {
   })
 }
 
-function validateTaints(taints: readonly Taint[] | undefined): FieldError[] {
-  const seen = new Set<string>()
-  return (taints ?? []).flatMap((taint, index) => {
-    const at = `spec.taints[${index}]`
-    const problems = qualifiedNameProblems(taint.key ?? '').map((text) =>
-      invalidValue(`${at}.key`, taint.key, text),
-    )
-    for (const text of labelValueProblems(taint.value ?? ''))
-      problems.push(invalidValue(`${at}.value`, taint.value, text))
-    if ((taint.effect ?? '') === '') problems.push(required(`${at}.effect`))
-    else if (!effects.includes(taint.effect))
-      problems.push(notSupported(`${at}.effect`, taint.effect, effects))
-    const key = `${taint.key}:${taint.effect}`
-    if (seen.has(key)) problems.push(duplicate(at, key))
-    seen.add(key)
-    return problems
-  })
+function validateTaints(taints: readonly Taint[] | undefined): Problems {
+  return collect(
+    checkEach('spec.taints', taints, (at, { key = '', value, effect }) =>
+      collect(
+        checkText(`${at}.key`, key, qualifiedNameProblems),
+        checkText(`${at}.value`, value, labelValueProblems),
+        requireEnum(`${at}.effect`, effect, effects),
+      ),
+    ),
+    checkUnique(
+      'spec.taints',
+      taints?.map(({ key, effect }) => `${key}:${effect}`),
+    ),
+  )
 }
 
-function validateUpdate(next: Node, previous: Node): readonly FieldError[] {
-  const problems: FieldError[] = []
-  const before = previous.spec?.podCIDRs ?? []
-  if (before.length > 0 && !deepEqual(before, next.spec?.podCIDRs ?? [])) {
-    problems.push(
+function validateUpdate({ spec: next = {} }: Node, { spec: previous = {} }: Node): Problems {
+  const { podCIDRs = [], providerID = '' } = previous
+  return collect(
+    podCIDRs.length > 0 &&
+      !deepEqual(podCIDRs, next.podCIDRs) &&
       forbiddenField('spec.podCIDRs', 'node updates may not change podCIDR except from "" to valid'),
-    )
-  }
-  if (next.spec?.externalID !== previous.spec?.externalID)
-    problems.push(forbiddenField('spec.externalID', 'may not be updated'))
-  const providerId = previous.spec?.providerID ?? ''
-  if (providerId !== '' && providerId !== (next.spec?.providerID ?? '')) {
-    problems.push(
+    next.externalID !== previous.externalID && forbiddenField('spec.externalID', 'may not be updated'),
+    providerID !== '' &&
+      providerID !== next.providerID &&
       forbiddenField('spec.providerID', 'node updates may not change providerID except from "" to valid'),
-    )
-  }
-  return problems
+  )
 }
 
 function statusText({ spec, status }: Node): string {

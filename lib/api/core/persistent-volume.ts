@@ -7,8 +7,8 @@ import { immutableProblems } from '../apps/workload-validation.ts'
 import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import { collect, type Problems, requireText } from '../meta/field-checks.ts'
-import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEnum, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems } from '../meta/names.ts'
@@ -63,39 +63,35 @@ function localProblems({ local, nodeAffinity }: PersistentVolumeSpec): Problems 
   )
 }
 
-function validate({ metadata, spec }: PersistentVolume): readonly FieldError[] {
+function validate({ metadata, spec }: PersistentVolume): Problems {
   if (spec === undefined) return [required('spec')]
-  const problems = validateAccessModes(spec.accessModes, 'spec.accessModes')
-  const capacity = tryParseQuantity(spec.capacity?.['storage'])
-  if (spec.capacity === undefined) problems.push(required('spec.capacity'))
-  else if (capacity === undefined || Object.keys(spec.capacity).length > 1)
-    problems.push(notSupported('spec.capacity', Object.keys(spec.capacity), ['storage']))
-  else if (capacity.nano <= 0n)
-    problems.push(
-      invalidValue('spec.capacity[storage]', formatQuantity(capacity), 'must be greater than zero'),
-    )
   const sources = Object.keys(sourcesOf(spec))
-  if (sources.length === 0) problems.push(required('spec', 'must specify a volume type'))
-  for (const extra of sources.slice(1))
-    problems.push(forbiddenField(`spec.${extra}`, 'may not specify more than 1 volume type'))
-  const policy = spec.persistentVolumeReclaimPolicy ?? ''
-  if (!reclaimPolicies.includes(policy))
-    problems.push(notSupported('spec.persistentVolumeReclaimPolicy', policy, reclaimPolicies))
-  if (policy === 'Recycle' && /^\/+$/.test(spec.hostPath?.path ?? ''))
-    problems.push(
-      forbiddenField(
-        'spec.persistentVolumeReclaimPolicy',
-        "may not be 'recycle' for a hostPath mount of '/'",
-      ),
-    )
-  return [
-    ...problems,
-    ...classNameProblems(spec.storageClassName, 'spec.storageClassName'),
-    ...volumeModeProblems(spec.volumeMode, 'spec.volumeMode'),
-    ...validateStorageSource('spec', metadata.name ?? '', spec),
-    ...localProblems(spec),
-    ...referenceProblems(spec),
-  ]
+  const [at, policy = ''] = ['spec.persistentVolumeReclaimPolicy', spec.persistentVolumeReclaimPolicy]
+  return collect(
+    validateAccessModes(spec.accessModes, 'spec.accessModes'),
+    capacityProblems(spec),
+    sources.length === 0 && required('spec', 'must specify a volume type'),
+    sources
+      .slice(1)
+      .map((extra) => forbiddenField(`spec.${extra}`, 'may not specify more than 1 volume type')),
+    checkEnum(at, policy, reclaimPolicies),
+    policy === 'Recycle' &&
+      /^\/+$/.test(spec.hostPath?.path ?? '') &&
+      forbiddenField(at, "may not be 'recycle' for a hostPath mount of '/'"),
+    classNameProblems(spec.storageClassName, 'spec.storageClassName'),
+    volumeModeProblems(spec.volumeMode, 'spec.volumeMode'),
+    validateStorageSource('spec', metadata.name ?? '', spec),
+    localProblems(spec),
+    referenceProblems(spec),
+  )
+}
+
+function capacityProblems({ capacity }: PersistentVolumeSpec): Problems {
+  if (capacity === undefined) return [required('spec.capacity')]
+  const [names, storage] = [Object.keys(capacity), tryParseQuantity(capacity['storage'])]
+  if (storage === undefined || names.length > 1) return [notSupported('spec.capacity', names, ['storage'])]
+  if (storage.nano > 0n) return []
+  return [invalidValue('spec.capacity[storage]', formatQuantity(storage), 'must be greater than zero')]
 }
 
 function attributesClassProblems({ spec }: PersistentVolume, { gates }: Features): Problems {
@@ -106,27 +102,20 @@ function attributesClassProblems({ spec }: PersistentVolume, { gates }: Features
   )
 }
 
-function validateUpdate(next: PersistentVolume, previous: PersistentVolume): readonly FieldError[] {
-  const isSame = deepEqual(
-    sourcesOf(next.spec ?? {}),
-    sourcesOf(setStorageSourceDefaults(previous.spec ?? {})),
+function validateUpdate(
+  { spec: next = {} }: PersistentVolume,
+  { spec: previous = {} }: PersistentVolume,
+): Problems {
+  const at = 'spec.persistentvolumesource'
+  return collect(
+    !deepEqual(sourcesOf(next), sourcesOf(setStorageSourceDefaults(previous))) &&
+      forbiddenField(at, `${at} is immutable after creation`),
+    immutableProblems(next.volumeMode, previous.volumeMode, 'spec.volumeMode'),
+    previous.nodeAffinity && immutableProblems(next.nodeAffinity, previous.nodeAffinity, 'spec.nodeAffinity'),
+    previous.volumeAttributesClassName !== undefined &&
+      next.volumeAttributesClassName === undefined &&
+      forbiddenField('spec.volumeAttributesClassName', 'update from non-nil value to nil is forbidden'),
   )
-  const source = isSame
-    ? []
-    : [
-        forbiddenField(
-          'spec.persistentvolumesource',
-          'spec.persistentvolumesource is immutable after creation',
-        ),
-      ]
-  const { nodeAffinity } = previous.spec ?? {}
-  return [
-    ...source,
-    ...immutableProblems(next.spec?.volumeMode, previous.spec?.volumeMode, 'spec.volumeMode'),
-    ...(nodeAffinity === undefined
-      ? []
-      : immutableProblems(next.spec?.nodeAffinity, nodeAffinity, 'spec.nodeAffinity')),
-  ]
 }
 
 function claimText({ spec }: PersistentVolume): string {
@@ -202,13 +191,7 @@ export const persistentVolumes = defineKind<PersistentVolume>({
   setDefaults,
   prepareForCreate: (volume) => ({ ...volume, status: { phase: 'Pending' } }),
   validate: (volume, features) => collect(validate(volume), attributesClassProblems(volume, features)),
-  validateUpdate: (next, previous) =>
-    collect(
-      validateUpdate(next, previous),
-      previous.spec?.volumeAttributesClassName !== undefined &&
-        next.spec?.volumeAttributesClassName === undefined &&
-        forbiddenField('spec.volumeAttributesClassName', 'update from non-nil value to nil is forbidden'),
-    ),
+  validateUpdate,
   warnings,
   columns,
 })

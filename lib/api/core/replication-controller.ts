@@ -3,10 +3,10 @@
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go (SetDefaults_ReplicationController), validation.go.
  */
-import { countProblems } from '../apps/workload-validation.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, formatLabels, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { type FieldError, required } from '../meta/field-error.ts'
+import { checkRange, collect, type Problems } from '../meta/field-checks.ts'
+import { required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind, replicaScale } from '../meta/kind-definition.ts'
 import { labelProblems } from '../meta/labels.ts'
@@ -26,20 +26,17 @@ function setDefaults(controller: ReplicationController): ReplicationController {
   })
 }
 
-function validate({ spec }: ReplicationController, features: Features): readonly FieldError[] {
-  const selector = spec?.selector ?? {}
-  const problems = [
-    ...countProblems(spec?.replicas, 'spec.replicas'),
-    ...countProblems(spec?.minReadySeconds, 'spec.minReadySeconds'),
-  ]
-  problems.push(...labelProblems(spec?.selector, 'spec.selector'))
-  if (Object.keys(selector).length === 0) problems.push(required('spec.selector'))
-  if (spec?.template === undefined) problems.push(required('spec.template'))
-  else
-    problems.push(
-      ...validateWorkloadTemplate(spec.template, { matchLabels: selector }, 'spec.template', features),
-    )
-  return problems
+function validate({ spec = {} }: ReplicationController, features: Features): Problems {
+  const { selector = {}, template } = spec
+  return collect(
+    checkRange('spec.replicas', spec.replicas, 0),
+    checkRange('spec.minReadySeconds', spec.minReadySeconds, 0),
+    labelProblems(selector, 'spec.selector'),
+    Object.keys(selector).length === 0 && required('spec.selector'),
+    template
+      ? validateWorkloadTemplate(template, { matchLabels: selector }, 'spec.template', features)
+      : required('spec.template'),
+  )
 }
 
 const integer = { type: 'integer' } as const

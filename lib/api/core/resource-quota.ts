@@ -2,13 +2,13 @@
 import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { collect } from '../meta/field-checks.ts'
-import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEach, checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
 import { canonicalQuantity, compareQuantities, parseQuantity } from '../meta/quantity.ts'
-import type { ResourceQuota, ResourceQuotaSpec } from '../types.ts'
+import type { ResourceQuota, ResourceQuotaSpec, ScopedResourceSelectorRequirement } from '../types.ts'
 import { scopesOf } from './quota/scopes.ts'
 import { subjectOf } from './quota/usage.ts'
 import { validateAmounts } from './resource-validation.ts'
@@ -48,54 +48,43 @@ function hasOpposites(scopes: readonly string[]): boolean {
   return opposites.some((pair) => pair.every((scope) => scopes.includes(scope)))
 }
 
-function validateScopes(spec: ResourceQuotaSpec | undefined): FieldError[] {
+function validateScopes(spec: ResourceQuotaSpec | undefined): Problems {
   const scopes = spec?.scopes ?? []
   const expressions = spec?.scopeSelector?.matchExpressions ?? []
-  const all = scopesOf(spec).map(({ scopeName }) => scopeName)
-  const problems = scopes.flatMap((scope, index) =>
-    scopeNames.includes(scope) ? [] : [notSupported(`spec.scopes[${index}]`, scope, scopeNames)],
+  const problems = collect(
+    checkEach('spec.scopes', scopes, (at, scope) => checkEnum(at, scope, scopeNames)),
+    checkEach('spec.scopeSelector.matchExpressions', expressions, expressionProblems),
+    [scopes, expressions.map(({ scopeName }) => scopeName)].some(hasOpposites) &&
+      invalidValue('spec.scopes', scopes, 'conflicting scopes'),
   )
-  expressions.forEach(({ scopeName, operator, values = [] }, index) => {
-    const at = `spec.scopeSelector.matchExpressions[${index}]`
-    if (!scopeNames.includes(scopeName)) problems.push(notSupported(`${at}.scopeName`, scopeName, scopeNames))
-    if (!operators.includes(operator)) problems.push(notSupported(`${at}.operator`, operator, operators))
-    else if (operator !== 'Exists' && !scopeName?.endsWith('Class'))
-      problems.push(invalidValue(`${at}.operator`, operator, `must be 'Exists' when scope is ${scopeName}`))
-    const needsValues = operator === 'In' || operator === 'NotIn'
-    if (!needsValues && values.length > 0)
-      problems.push(
-        invalidValue(
-          `${at}.values`,
-          values,
-          "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector",
-        ),
-      )
-    if (needsValues && values.length === 0) {
-      problems.push(
-        required(
-          `${at}.values`,
-          "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector",
-        ),
-      )
-    }
-  })
-  if ([scopes, expressions.map(({ scopeName }) => scopeName)].some(hasOpposites)) {
-    problems.push(invalidValue('spec.scopes', scopes, 'conflicting scopes'))
-  }
-  const hasUnsupportedScope = Object.keys(spec?.hard ?? {}).some((name) =>
-    all.some((scope) => !isForScope(name, scope)),
-  )
-  if (hasUnsupportedScope && problems.length === 0) {
-    problems.push(invalidValue('spec.scopes', scopes, 'unsupported scope applied to resource'))
-  }
-  return problems
+  if (problems.length > 0) return problems
+  const isSupported = (name: string) => scopesOf(spec).every(({ scopeName }) => isForScope(name, scopeName))
+  if (Object.keys(spec?.hard ?? {}).every(isSupported)) return []
+  return [invalidValue('spec.scopes', scopes, 'unsupported scope applied to resource')]
 }
 
-function validate({ spec }: ResourceQuota): readonly FieldError[] {
+function expressionProblems(at: string, expression: Partial<ScopedResourceSelectorRequirement>): Problems {
+  const { scopeName = '', operator = '', values = [] } = expression
+  const missing = "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector"
+  const surplus = "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector"
+  return collect(
+    checkEnum(`${at}.scopeName`, scopeName, scopeNames),
+    checkEnum(`${at}.operator`, operator, operators),
+    operators.includes(operator) &&
+      operator !== 'Exists' &&
+      !scopeName.endsWith('Class') &&
+      invalidValue(`${at}.operator`, operator, `must be 'Exists' when scope is ${scopeName}`),
+    operator === 'In' || operator === 'NotIn'
+      ? values.length === 0 && required(`${at}.values`, missing)
+      : values.length > 0 && invalidValue(`${at}.values`, values, surplus),
+  )
+}
+
+function validate({ spec }: ResourceQuota): Problems {
   return [...validateAmounts('spec.hard', spec?.hard, quotaNameProblems), ...validateScopes(spec)]
 }
 
-function validateUpdate(next: ResourceQuota, previous: ResourceQuota): readonly FieldError[] {
+function validateUpdate(next: ResourceQuota, previous: ResourceQuota): Problems {
   const [scopes, before] = [next.spec?.scopes ?? [], previous.spec?.scopes ?? []]
   if (deepEqual([...new Set(scopes)].sort(), [...new Set(before)].sort())) return []
   return [invalidValue('spec.scopes', scopes, 'field is immutable')]

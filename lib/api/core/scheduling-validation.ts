@@ -5,7 +5,7 @@
  */
 import type { Features } from '../features.ts'
 import { checkEach, checkEnum, checkText, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
-import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { validateLabelSelector, valueCountProblems } from '../meta/label-selector-validation.ts'
 import {
   dns1123LabelProblems,
@@ -24,80 +24,56 @@ import type {
   PodAffinityTerm,
   Toleration,
   TopologySpreadConstraint,
-  WeightedPodAffinityTerm,
 } from '../types.ts'
 
 const effects = ['NoExecute', 'NoSchedule', 'PreferNoSchedule']
 const nodeOperators = ['DoesNotExist', 'Exists', 'Gt', 'In', 'Lt', 'NotIn']
 const inclusionPolicies = ['Honor', 'Ignore']
 const spreadActions = ['DoNotSchedule', 'ScheduleAnyway']
+const hard = 'requiredDuringSchedulingIgnoredDuringExecution'
+const soft = 'preferredDuringSchedulingIgnoredDuringExecution'
 
-export function validateTolerations(
-  tolerations: readonly Toleration[] | undefined,
-  field: string,
-): FieldError[] {
-  return (tolerations ?? []).flatMap((toleration, index) => {
-    const at = `${field}[${index}]`
-    const { key = '', operator = '', value = '', effect = '', tolerationSeconds } = toleration
-    const problems: FieldError[] = []
-    if (key !== '')
-      problems.push(...qualifiedNameProblems(key).map((text) => invalidValue(`${at}.key`, key, text)))
-    else if (operator !== 'Exists') {
-      problems.push(
-        invalidValue(
-          `${at}.operator`,
-          operator,
-          'operator must be Exists when `key` is empty, which means "match all values and all keys"',
-        ),
-      )
-    }
-    if (tolerationSeconds !== undefined && effect !== 'NoExecute') {
-      problems.push(
-        invalidValue(`${at}.effect`, effect, "effect must be 'NoExecute' when `tolerationSeconds` is set"),
-      )
-    }
-    if (operator === '' || operator === 'Equal') {
-      problems.push(...labelValueProblems(value).map((text) => invalidValue(`${at}.operator`, value, text)))
-    } else if (operator === 'Exists') {
-      if (value !== '')
-        problems.push(
+export function validateTolerations(tolerations: readonly Toleration[] | undefined, field: string): Problems {
+  return checkEach(
+    field,
+    tolerations,
+    (at, { key = '', operator = '', value = '', effect = '', tolerationSeconds }) => {
+      const text = 'operator must be Exists when `key` is empty, which means "match all values and all keys"'
+      return collect(
+        checkText(`${at}.key`, key || undefined, qualifiedNameProblems),
+        key === '' && operator !== 'Exists' && invalidValue(`${at}.operator`, operator, text),
+        tolerationSeconds !== undefined &&
+          effect !== 'NoExecute' &&
+          invalidValue(`${at}.effect`, effect, "effect must be 'NoExecute' when `tolerationSeconds` is set"),
+        (operator === '' || operator === 'Equal') && checkText(`${at}.operator`, value, labelValueProblems),
+        operator === 'Exists' &&
+          value !== '' &&
           invalidValue(`${at}.operator`, value, "value must be empty when `operator` is 'Exists'"),
-        )
-    } else problems.push(notSupported(`${at}.operator`, operator, ['Equal', 'Exists']))
-    if (effect !== '' && !effects.includes(effect))
-      problems.push(notSupported(`${at}.effect`, effect, effects))
-    return problems
-  })
+        checkEnum(`${at}.operator`, operator || undefined, ['Equal', 'Exists']),
+        checkEnum(`${at}.effect`, effect || undefined, effects),
+      )
+    },
+  )
 }
 
-function validateRequirement(requirement: NodeSelectorRequirement, at: string): FieldError[] {
-  const values = requirement.values ?? []
-  const problems = qualifiedNameProblems(requirement.key ?? '').map((text) =>
-    invalidValue(`${at}.key`, requirement.key, text),
+function validateRequirement(
+  at: string,
+  { key = '', operator = '', values = [] }: Partial<NodeSelectorRequirement>,
+): Problems {
+  const ofLabels = (['In', 'NotIn', 'Exists', 'DoesNotExist'] as const).find((known) => known === operator)
+  return collect(
+    checkText(`${at}.key`, key, qualifiedNameProblems),
+    checkEnum(`${at}.operator`, operator, nodeOperators),
+    ofLabels && valueCountProblems(`${at}.values`, ofLabels, values),
+    (operator === 'Gt' || operator === 'Lt') &&
+      values.length !== 1 &&
+      required(`${at}.values`, "must be specified single value when `operator` is 'Lt' or 'Gt'"),
   )
-  switch (requirement.operator) {
-    case 'In':
-    case 'NotIn':
-    case 'Exists':
-    case 'DoesNotExist':
-      return [...problems, ...valueCountProblems(`${at}.values`, requirement.operator, values)]
-    case 'Gt':
-    case 'Lt':
-      if (values.length !== 1)
-        problems.push(
-          required(`${at}.values`, "must be specified single value when `operator` is 'Lt' or 'Gt'"),
-        )
-      return problems
-    default:
-      return [...problems, notSupported(`${at}.operator`, requirement.operator, nodeOperators)]
-  }
 }
 
 function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): Problems {
   return collect(
-    checkEach(`${at}.matchExpressions`, term.matchExpressions, (field, requirement) =>
-      validateRequirement(requirement, field),
-    ),
+    checkEach(`${at}.matchExpressions`, term.matchExpressions, validateRequirement),
     checkEach(`${at}.matchFields`, term.matchFields, (field, { key, operator, values }) =>
       collect(
         requireEnum(`${field}.key`, key, ['metadata.name']),
@@ -115,104 +91,75 @@ function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): Problems 
   )
 }
 
-export function validateNodeAffinity(affinity: NodeAffinity, at: string): FieldError[] {
-  const problems: FieldError[] = []
-  const requiredTerms = affinity.requiredDuringSchedulingIgnoredDuringExecution
-  if (requiredTerms)
-    problems.push(
-      ...validateNodeSelector(`${at}.requiredDuringSchedulingIgnoredDuringExecution`, requiredTerms),
-    )
-  ;(affinity.preferredDuringSchedulingIgnoredDuringExecution ?? []).forEach((term, index) => {
-    const item = `${at}.preferredDuringSchedulingIgnoredDuringExecution[${index}]`
-    problems.push(
-      ...weightProblems(term.weight, item),
-      ...validateNodeSelectorTerm(term.preference ?? {}, `${item}.preference`),
-    )
-  })
-  return problems
+export function validateNodeAffinity(affinity: NodeAffinity, at: string): Problems {
+  return collect(
+    affinity[hard] && validateNodeSelector(`${at}.${hard}`, affinity[hard]),
+    checkEach(`${at}.${soft}`, affinity[soft], (item, { weight, preference = {} }) =>
+      collect(weightProblems(weight, item), validateNodeSelectorTerm(preference, `${item}.preference`)),
+    ),
+  )
 }
 
-function weightProblems(weight: number | undefined, at: string): FieldError[] {
+function weightProblems(weight: number | undefined, at: string): Problems {
   if (weight !== undefined && weight > 0 && weight <= 100) return []
   return [invalidValue(`${at}.weight`, weight ?? 0, 'must be in the range 1-100')]
 }
 
-function validatePodAffinityTerm(term: PodAffinityTerm | undefined, at: string): FieldError[] {
-  const key = term?.topologyKey ?? ''
-  const own =
-    key === ''
-      ? [required(`${at}.topologyKey`, 'can not be empty')]
-      : qualifiedNameProblems(key).map((text) => invalidValue(`${at}.topologyKey`, key, text))
-  return [
-    ...own,
-    ...checkEach(`${at}.namespaces`, term?.namespaces, (field, name) =>
+function validatePodAffinityTerm(at: string, term: Partial<PodAffinityTerm> = {}): Problems {
+  const { topologyKey, matchLabelKeys, mismatchLabelKeys, labelSelector } = term
+  return collect(
+    topologyKey
+      ? checkText(`${at}.topologyKey`, topologyKey, qualifiedNameProblems)
+      : required(`${at}.topologyKey`, 'can not be empty'),
+    checkEach(`${at}.namespaces`, term.namespaces, (field, name) =>
       checkText(field, name, dns1123LabelProblems),
     ),
-    ...labelKeyProblems(`${at}.matchLabelKeys`, term?.matchLabelKeys, term?.labelSelector),
-    ...labelKeyProblems(`${at}.mismatchLabelKeys`, term?.mismatchLabelKeys, term?.labelSelector),
-    ...overlapProblems(at, term?.matchLabelKeys, 'mismatchLabelKeys', term?.mismatchLabelKeys ?? []),
-    ...validateLabelSelector(term?.labelSelector, `${at}.labelSelector`),
-    ...validateLabelSelector(term?.namespaceSelector, `${at}.namespaceSelector`),
-  ]
-}
-
-interface PodAffinityLike {
-  readonly requiredDuringSchedulingIgnoredDuringExecution?: readonly PodAffinityTerm[] | undefined
-  readonly preferredDuringSchedulingIgnoredDuringExecution?: readonly WeightedPodAffinityTerm[] | undefined
-}
-
-function validatePodAffinity(affinity: PodAffinityLike | undefined, at: string): FieldError[] {
-  const hard = (affinity?.requiredDuringSchedulingIgnoredDuringExecution ?? []).flatMap((term, index) =>
-    validatePodAffinityTerm(term, `${at}.requiredDuringSchedulingIgnoredDuringExecution[${index}]`),
+    labelKeyProblems(`${at}.matchLabelKeys`, matchLabelKeys, labelSelector),
+    labelKeyProblems(`${at}.mismatchLabelKeys`, mismatchLabelKeys, labelSelector),
+    overlapProblems(at, matchLabelKeys, 'mismatchLabelKeys', mismatchLabelKeys ?? []),
+    validateLabelSelector(labelSelector, `${at}.labelSelector`),
+    validateLabelSelector(term.namespaceSelector, `${at}.namespaceSelector`),
   )
-  const soft = (affinity?.preferredDuringSchedulingIgnoredDuringExecution ?? []).flatMap((term, index) => {
-    const item = `${at}.preferredDuringSchedulingIgnoredDuringExecution[${index}]`
-    return [
-      ...weightProblems(term.weight, item),
-      ...validatePodAffinityTerm(term.podAffinityTerm, `${item}.podAffinityTerm`),
-    ]
-  })
-  return [...hard, ...soft]
 }
 
-export function validateAffinity(affinity: Affinity | undefined, field: string): FieldError[] {
-  return [
-    ...(affinity?.nodeAffinity === undefined
-      ? []
-      : validateNodeAffinity(affinity.nodeAffinity, `${field}.nodeAffinity`)),
-    ...validatePodAffinity(affinity?.podAffinity, `${field}.podAffinity`),
-    ...validatePodAffinity(affinity?.podAntiAffinity, `${field}.podAntiAffinity`),
-  ]
+function validatePodAffinity(affinity: Affinity['podAffinity'], at: string): Problems {
+  return collect(
+    checkEach(`${at}.${hard}`, affinity?.[hard], validatePodAffinityTerm),
+    checkEach(`${at}.${soft}`, affinity?.[soft], (item, { weight, podAffinityTerm }) =>
+      collect(
+        weightProblems(weight, item),
+        validatePodAffinityTerm(`${item}.podAffinityTerm`, podAffinityTerm),
+      ),
+    ),
+  )
+}
+
+export function validateAffinity(affinity: Affinity | undefined, field: string): Problems {
+  if (affinity === undefined) return []
+  return collect(
+    affinity.nodeAffinity && validateNodeAffinity(affinity.nodeAffinity, `${field}.nodeAffinity`),
+    validatePodAffinity(affinity.podAffinity, `${field}.podAffinity`),
+    validatePodAffinity(affinity.podAntiAffinity, `${field}.podAntiAffinity`),
+  )
 }
 
 export function validateTopologySpread(
   constraints: readonly TopologySpreadConstraint[] | undefined,
   field: string,
   features: Features,
-): FieldError[] {
-  return (constraints ?? []).flatMap((constraint, index) => {
-    const at = `${field}[${index}]`
-    const problems: FieldError[] = []
-    if ((constraint.maxSkew ?? 0) <= 0)
-      problems.push(invalidValue(`${at}.maxSkew`, constraint.maxSkew ?? 0, 'must be greater than zero'))
-    if ((constraint.topologyKey ?? '') === '')
-      problems.push(required(`${at}.topologyKey`, 'can not be empty'))
-    if (!spreadActions.includes(constraint.whenUnsatisfiable ?? '')) {
-      problems.push(
-        notSupported(`${at}.whenUnsatisfiable`, constraint.whenUnsatisfiable ?? '', spreadActions),
-      )
-    }
-    if (constraint.minDomains !== undefined && constraint.minDomains <= 0) {
-      problems.push(invalidValue(`${at}.minDomains`, constraint.minDomains, 'must be greater than zero'))
-    }
-    const { labelSelector, matchLabelKeys } = constraint
+): Problems {
+  return checkEach(field, constraints, (at, constraint) => {
+    const { maxSkew = 0, minDomains = 1, topologyKey, labelSelector, matchLabelKeys } = constraint
     const keys = tryLabelSelectorFrom(labelSelector)?.requirements.map(({ key }) => key) ?? []
     // Merging adds each key to the selector once.
     const selected = features.gates.MatchLabelKeysInPodTopologySpreadSelectorMerge
       ? keys.filter((key, index) => keys.indexOf(key) < index)
       : keys
     return collect(
-      problems,
+      maxSkew <= 0 && invalidValue(`${at}.maxSkew`, maxSkew, 'must be greater than zero'),
+      !topologyKey && required(`${at}.topologyKey`, 'can not be empty'),
+      checkEnum(`${at}.whenUnsatisfiable`, constraint.whenUnsatisfiable ?? '', spreadActions),
+      minDomains <= 0 && invalidValue(`${at}.minDomains`, minDomains, 'must be greater than zero'),
       checkEnum(`${at}.nodeAffinityPolicy`, constraint.nodeAffinityPolicy, inclusionPolicies),
       checkEnum(`${at}.nodeTaintsPolicy`, constraint.nodeTaintsPolicy, inclusionPolicies),
       labelKeyProblems(`${at}.matchLabelKeys`, matchLabelKeys, labelSelector),

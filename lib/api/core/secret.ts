@@ -6,7 +6,7 @@
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateSecret), v1/conversion.go.
  */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
+import { collect, type Problems, requireText } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -41,38 +41,32 @@ function isJson(base64: string): boolean {
   }
 }
 
-function typeProblems({ type = '', data, metadata }: Secret): FieldError[] {
-  const problems = (requiredKeys[type] ?? [])
-    .filter((key) => data?.[key] === undefined)
-    .map((key) => required(`data[${key}]`))
-  for (const key of ['.dockercfg', '.dockerconfigjson']) {
-    const value = data?.[key]
-    if (requiredKeys[type]?.includes(key) && value !== undefined && !isJson(value)) {
-      problems.push(invalidValue(`data[${key}]`, '<secret contents redacted>', 'invalid character: not JSON'))
-    }
-  }
-  if (
+function typeProblems({ type = '', data = {}, metadata }: Secret): Problems {
+  const keys = requiredKeys[type] ?? []
+  const hasLogin = data['username'] !== undefined || data['password'] !== undefined
+  return collect(
+    keys.filter((key) => data[key] === undefined).map((key) => required(`data[${key}]`)),
+    keys
+      .filter((key) => key.startsWith('.docker') && data[key] !== undefined && !isJson(data[key]))
+      .map((key) =>
+        invalidValue(`data[${key}]`, '<secret contents redacted>', 'invalid character: not JSON'),
+      ),
     type === 'kubernetes.io/basic-auth' &&
-    data?.['username'] === undefined &&
-    data?.['password'] === undefined
-  ) {
-    problems.push(required('data[username]'), required('data[password]'))
-  }
-  if (
+      !hasLogin && [required('data[username]'), required('data[password]')],
     type === 'kubernetes.io/service-account-token' &&
-    (metadata.annotations?.[serviceAccountNameAnnotation] ?? '') === ''
-  ) {
-    problems.push(required(`metadata.annotations[${serviceAccountNameAnnotation}]`))
-  }
-  return problems
+      requireText(
+        `metadata.annotations[${serviceAccountNameAnnotation}]`,
+        metadata.annotations?.[serviceAccountNameAnnotation],
+      ),
+  )
 }
 
-function validate(secret: Secret): readonly FieldError[] {
+function validate(secret: Secret): Problems {
   const bytes = Object.values(secret.data ?? {}).reduce((sum, text) => sum + base64Bytes(text), 0)
   return [...validateKeys(secret.data, 'data'), ...sizeProblems(bytes, 'data'), ...typeProblems(secret)]
 }
 
-function validateUpdate(next: Secret, previous: Secret): readonly FieldError[] {
+function validateUpdate(next: Secret, previous: Secret): Problems {
   const type = next.type === previous.type ? [] : [invalidValue('type', next.type, 'field is immutable')]
   return [...type, ...validateImmutable(next, previous)]
 }

@@ -6,8 +6,16 @@
 import { endpointNameProblems, endpointPortProblems } from '../core/endpoints.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import { checkEach, checkText, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
-import { type FieldError, invalidValue, notSupported, required, tooMany } from '../meta/field-error.ts'
+import {
+  checkCount,
+  checkEach,
+  checkText,
+  checkUnique,
+  collect,
+  type Problems,
+  requireEnum,
+} from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
 import { mapFields } from '../meta/field-pattern.ts'
 import { parseIpAddress } from '../meta/ip-address.ts'
 import { nonSpecialIpProblems } from '../meta/ip-validation.ts'
@@ -17,7 +25,6 @@ import { dns1123LabelProblems, dns1123SubdomainProblems, labelValueProblems } fr
 import type { Endpoint, EndpointSlice } from '../types.ts'
 
 const addressTypes = ['FQDN', 'IPv4', 'IPv6']
-
 const endpointsMax = 1000
 const portsMax = 20_000
 const addressesMax = 100
@@ -35,30 +42,23 @@ function prepare(slice: EndpointSlice): EndpointSlice {
   return mapFields(withDefaults(slice, { endpoints: [] }), 'endpoints.*.deprecatedTopology', () => undefined)
 }
 
-function validate(slice: EndpointSlice): readonly FieldError[] {
-  const problems: FieldError[] = []
-  const type = slice.addressType ?? ''
-  const endpoints = slice.endpoints ?? []
-  if (type === '') problems.push(required('addressType'))
-  else if (!addressTypes.includes(type)) problems.push(notSupported('addressType', type, addressTypes))
-  if (endpoints.length > endpointsMax) problems.push(tooMany('endpoints', endpoints.length, endpointsMax))
-  endpoints.forEach((endpoint, index) => {
-    const at = `endpoints[${index}].addresses`
-    const addresses = endpoint.addresses ?? []
-    if (addresses.length === 0) problems.push(required(at, 'must contain at least 1 address'))
-    if (addresses.length > addressesMax) problems.push(tooMany(at, addresses.length, addressesMax))
-    addresses.forEach((address, addressIndex) => {
-      const field = `${at}[${addressIndex}]`
-      if (type === 'FQDN') problems.push(...checkText(field, address, domainNameProblems))
-      else if (parseIpAddress(address)?.family === type)
-        problems.push(...nonSpecialIpProblems(field, address))
-      else problems.push(invalidValue(field, address, `must be an ${type} address`))
-    })
-  })
-  const ports = slice.ports ?? []
-  if (ports.length > portsMax) problems.push(tooMany('ports', ports.length, portsMax))
+function validate({ addressType = '', endpoints, ports }: EndpointSlice): Problems {
+  const addressProblems = (at: string, address: string): Problems => {
+    if (addressType === 'FQDN') return checkText(at, address, domainNameProblems)
+    if (parseIpAddress(address)?.family === addressType) return nonSpecialIpProblems(at, address)
+    return [invalidValue(at, address, `must be an ${addressType} address`)]
+  }
   return collect(
-    problems,
+    requireEnum('addressType', addressType, addressTypes),
+    checkCount('endpoints', endpoints, endpointsMax),
+    checkEach('endpoints', endpoints, (at, { addresses }) =>
+      collect(
+        !addresses?.length && required(`${at}.addresses`, 'must contain at least 1 address'),
+        checkCount(`${at}.addresses`, addresses, addressesMax),
+        checkEach(`${at}.addresses`, addresses, addressProblems),
+      ),
+    ),
+    checkCount('ports', ports, portsMax),
     checkUnique('ports', ports, 'name'),
     checkEach('ports', ports, endpointPortProblems),
     checkEach('endpoints', endpoints, endpointNameProblems),
@@ -101,7 +101,7 @@ function hintProblems(at: string, { hints }: Endpoint): Problems {
   return rules.flatMap(([list, rule]) => {
     const [field, names = []] = [`${at}.hints.${list}`, hints?.[list]]
     return collect(
-      names.length > hintsMax && tooMany(field, names.length, hintsMax),
+      checkCount(field, names, hintsMax),
       checkUnique(field, names, 'name'),
       checkEach(field, names, (itemPath, { name }) => checkText(`${itemPath}.name`, name ?? '', rule)),
     )

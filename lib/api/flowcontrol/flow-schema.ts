@@ -1,8 +1,8 @@
 /** FlowSchema (flowcontrol.apiserver.k8s.io/v1): assigns requests to a priority level. */
 import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import { requireEnum } from '../meta/field-checks.ts'
-import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
+import { checkEach, checkText, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
@@ -20,29 +20,24 @@ function setDefaults(schema: FlowSchema): FlowSchema {
   return withFields(schema, { spec: withDefaults(schema.spec, { matchingPrecedence: precedenceDefault }) })
 }
 
-function validate({ metadata, spec }: FlowSchema): readonly FieldError[] {
-  const name = metadata.name ?? ''
-  const precedence = spec?.matchingPrecedence ?? precedenceDefault
-  const field = 'spec.matchingPrecedence'
-  const problems: FieldError[] = []
-  if (precedence <= 0) problems.push(invalidValue(field, precedence, 'must be a positive value'))
-  if (precedence > precedenceMax)
-    problems.push(invalidValue(field, precedence, `must not be greater than ${precedenceMax}`))
-  if (precedence === 1 && name !== 'exempt')
-    problems.push(
-      invalidValue(field, precedence, "only the schema named 'exempt' may have matchingPrecedence 1"),
-    )
-  if (spec?.distinguisherMethod)
-    problems.push(...requireEnum('spec.distinguisherMethod.type', spec.distinguisherMethod.type, methods))
-  const level = spec?.priorityLevelConfiguration?.name ?? ''
-  const levelField = 'spec.priorityLevelConfiguration.name'
-  if (level === '') problems.push(required(levelField, 'must reference a priority level'))
-  else problems.push(...dns1123SubdomainProblems(level).map((text) => invalidValue(levelField, level, text)))
-  problems.push(...(spec?.rules ?? []).flatMap((rule, at) => ruleProblems(rule, `spec.rules[${at}]`)))
+function validate({ metadata: { name = '' }, spec }: FlowSchema): Problems {
+  const { matchingPrecedence: precedence = precedenceDefault, distinguisherMethod, rules } = spec ?? {}
+  const refusePrecedence = (text: string) => invalidValue('spec.matchingPrecedence', precedence, text)
+  const [at, level] = ['spec.priorityLevelConfiguration.name', spec?.priorityLevelConfiguration?.name]
   const fixed = mandatoryNames.has(name) && flowSchemaObjects.find((one) => one.metadata.name === name)
-  if (fixed && !deepEqual(fixed.spec, spec))
-    problems.push(invalidValue('spec', spec, `spec of '${name}' must equal the fixed value`))
-  return problems
+  return collect(
+    precedence <= 0 && refusePrecedence('must be a positive value'),
+    precedence > precedenceMax && refusePrecedence(`must not be greater than ${precedenceMax}`),
+    precedence === 1 &&
+      name !== 'exempt' &&
+      refusePrecedence("only the schema named 'exempt' may have matchingPrecedence 1"),
+    distinguisherMethod && requireEnum('spec.distinguisherMethod.type', distinguisherMethod.type, methods),
+    level ? checkText(at, level, dns1123SubdomainProblems) : required(at, 'must reference a priority level'),
+    checkEach('spec.rules', rules, ruleProblems),
+    fixed &&
+      !deepEqual(fixed.spec, spec) &&
+      invalidValue('spec', spec, `spec of '${name}' must equal the fixed value`),
+  )
 }
 
 const columns: readonly Column<FlowSchema>[] = [

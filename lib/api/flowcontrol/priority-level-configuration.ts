@@ -1,7 +1,8 @@
 /** PriorityLevelConfiguration (flowcontrol.apiserver.k8s.io/v1): a share of the server's concurrency. */
 import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEnum, checkRange, collect, type Problems } from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateConditionTypes } from '../meta/status-validation.ts'
@@ -13,8 +14,6 @@ import type {
 } from '../types.ts'
 import { mandatoryNames, priorityLevelObjects } from './bootstrap-objects.ts'
 
-const types = ['Exempt', 'Limited']
-const responses = ['Queue', 'Reject']
 const queuesMax = 10_000_000
 const entropyBitsMax = 60
 
@@ -33,27 +32,31 @@ function setSpecDefaults(spec: PriorityLevelConfigurationSpec): PriorityLevelCon
   })
 }
 
-function validate({ metadata, spec }: PriorityLevelConfiguration): readonly FieldError[] {
-  const name = metadata.name ?? ''
-  const type = spec?.type ?? ''
-  if (!types.includes(type)) return [notSupported('spec.type', type, types)]
-  const problems: FieldError[] = []
-  if ((name === 'exempt') !== (type === 'Exempt'))
-    problems.push(invalidValue('spec.type', type, "type must be 'Exempt' if and only if name is 'exempt'"))
-  if (type === 'Exempt') {
-    if (spec?.limited !== undefined)
-      problems.push(forbiddenField('spec.limited', 'must be nil if the type is not Limited'))
-    return [...problems, ...shareProblems(spec?.exempt ?? {}, 'spec.exempt')]
-  }
-  if (spec?.exempt !== undefined)
-    problems.push(forbiddenField('spec.exempt', 'must be nil if the type is Limited'))
-  if (spec?.limited === undefined)
-    return [...problems, required('spec.limited', 'must not be empty when type is Limited')]
-  problems.push(...limitedProblems(spec.limited, 'spec.limited'))
+function validate({ metadata: { name = '' }, spec }: PriorityLevelConfiguration): Problems {
+  const { type = '', exempt, limited } = spec ?? {}
+  const unknown = checkEnum('spec.type', type, ['Exempt', 'Limited'])
+  if (unknown.length > 0) return unknown
+  const misnamed =
+    (name === 'exempt') !== (type === 'Exempt') &&
+    invalidValue('spec.type', type, "type must be 'Exempt' if and only if name is 'exempt'")
+  if (type === 'Exempt')
+    return collect(
+      misnamed,
+      limited && forbiddenField('spec.limited', 'must be nil if the type is not Limited'),
+      shareProblems(exempt ?? {}, 'spec.exempt'),
+    )
   const fixed = mandatoryNames.has(name) && priorityLevelObjects.find((one) => one.metadata.name === name)
-  if (fixed && !deepEqual(fixed.spec, spec))
-    problems.push(invalidValue('spec', spec, `spec of '${name}' must equal the fixed value`))
-  return problems
+  return collect(
+    misnamed,
+    exempt && forbiddenField('spec.exempt', 'must be nil if the type is Limited'),
+    limited
+      ? limitedProblems(limited, 'spec.limited')
+      : required('spec.limited', 'must not be empty when type is Limited'),
+    limited &&
+      fixed &&
+      !deepEqual(fixed.spec, spec) &&
+      invalidValue('spec', spec, `spec of '${name}' must equal the fixed value`),
+  )
 }
 
 interface Shares {
@@ -61,56 +64,40 @@ interface Shares {
   readonly lendablePercent?: number | undefined
 }
 
-function shareProblems(shares: Shares, field: string): readonly FieldError[] {
-  const { nominalConcurrencyShares = 0, lendablePercent = 0 } = shares
-  const problems: FieldError[] = []
-  if (nominalConcurrencyShares < 0)
-    problems.push(
-      invalidValue(
-        `${field}.nominalConcurrencyShares`,
-        nominalConcurrencyShares,
-        'must be a non-negative integer',
-      ),
-    )
-  if (lendablePercent < 0 || lendablePercent > 100)
-    problems.push(
-      invalidValue(`${field}.lendablePercent`, lendablePercent, 'must be between 0 and 100, inclusive'),
-    )
-  return problems
+function shareProblems(
+  { nominalConcurrencyShares: shares = 0, lendablePercent }: Shares,
+  at: string,
+): Problems {
+  return collect(
+    shares < 0 && invalidValue(`${at}.nominalConcurrencyShares`, shares, 'must be a non-negative integer'),
+    checkRange(`${at}.lendablePercent`, lendablePercent, 0, 100),
+  )
 }
 
-function limitedProblems(limited: LimitedPriorityLevelConfiguration, field: string): readonly FieldError[] {
-  const { borrowingLimitPercent = 0, limitResponse } = limited
-  const problems = [...shareProblems(limited, field)]
-  if (borrowingLimitPercent < 0)
-    problems.push(
-      invalidValue(
-        `${field}.borrowingLimitPercent`,
-        borrowingLimitPercent,
-        'if specified, must be a non-negative integer',
-      ),
-    )
-  const response = `${field}.limitResponse`
-  const type = limitResponse?.type ?? ''
-  if (!responses.includes(type)) return [...problems, notSupported(`${response}.type`, type, responses)]
-  const { queuing } = limitResponse ?? {}
-  if (type === 'Reject') {
-    if (queuing === undefined) return problems
-    const text = 'must be nil if limited.limitResponse.type is not Limited'
-    return [...problems, forbiddenField(`${response}.queuing`, text)]
-  }
-  if (queuing === undefined) {
-    const text = 'must not be empty if limited.limitResponse.type is Limited'
-    return [...problems, required(`${response}.queuing`, text)]
-  }
-  return [...problems, ...queuingProblems(queuing, `${response}.queuing`)]
+function limitedProblems(limited: LimitedPriorityLevelConfiguration, field: string): Problems {
+  const { borrowingLimitPercent: percent = 0, limitResponse } = limited
+  const { type = '', queuing } = limitResponse ?? {}
+  const at = `${field}.limitResponse.queuing`
+  return collect(
+    shareProblems(limited, field),
+    percent < 0 &&
+      invalidValue(`${field}.borrowingLimitPercent`, percent, 'if specified, must be a non-negative integer'),
+    checkEnum(`${field}.limitResponse.type`, type, ['Queue', 'Reject']),
+    type === 'Reject' &&
+      queuing &&
+      forbiddenField(at, 'must be nil if limited.limitResponse.type is not Limited'),
+    type === 'Queue' &&
+      (queuing
+        ? queuingProblems(queuing, at)
+        : required(at, 'must not be empty if limited.limitResponse.type is Limited')),
+  )
 }
 
-function queuingProblems(queuing: QueuingConfiguration, field: string): readonly FieldError[] {
+function queuingProblems(queuing: QueuingConfiguration, field: string): Problems {
   const { queues = 0, handSize = 0, queueLengthLimit = 0 } = queuing
-  const problems: FieldError[] = []
-  for (const [name, value] of Object.entries({ queueLengthLimit, queues, handSize }))
-    if (value <= 0) problems.push(invalidValue(`${field}.${name}`, value, 'must be positive'))
+  const problems = Object.entries({ queueLengthLimit, queues, handSize })
+    .filter(([, value]) => value <= 0)
+    .map(([name, value]) => invalidValue(`${field}.${name}`, value, 'must be positive'))
   if (problems.length > 0) return problems
   if (queues > queuesMax)
     return [invalidValue(`${field}.queues`, queues, `must not be greater than ${queuesMax}`)]

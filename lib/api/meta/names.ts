@@ -142,12 +142,6 @@ export function portNameProblems(text: string): string[] {
   return problems
 }
 
-export function portNumberProblems(port: number): string[] {
-  return Number.isInteger(port) && port >= 1 && port <= 65535
-    ? []
-    : ['must be between 1 and 65535, inclusive']
-}
-
 /** Uses relaxed validation: any printable ASCII character except "=". */
 export function envVarNameProblems(text: string): string[] {
   if (text === '') return ['environment variable name must not be empty']

@@ -1,8 +1,16 @@
 /** IngressClass (networking.k8s.io/v1): names the controller that implements an Ingress. */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, invalidValue, notSupported, required, tooLong } from '../meta/field-error.ts'
+import {
+  checkLength,
+  checkText,
+  collect,
+  forbidFields,
+  type Problems,
+  requireEnum,
+  requireText,
+} from '../meta/field-checks.ts'
+import { required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123LabelProblems, domainPathProblems } from '../meta/names.ts'
@@ -10,7 +18,6 @@ import type { IngressClass, IngressClassParametersReference } from '../types.ts'
 import { referenceProblems } from './reference-validation.ts'
 
 const controllerLengthMax = 250
-const scopes = ['Cluster', 'Namespace']
 
 function setDefaults(ingressClass: IngressClass): IngressClass {
   const parameters = ingressClass.spec?.parameters
@@ -20,32 +27,25 @@ function setDefaults(ingressClass: IngressClass): IngressClass {
   })
 }
 
-function validate({ spec }: IngressClass): readonly FieldError[] {
-  const controller = spec?.controller ?? ''
-  const field = 'spec.controller'
-  const problems: FieldError[] = []
-  if (controller === '') problems.push(required(field))
-  else {
-    if (controller.length > controllerLengthMax) problems.push(tooLong(field, controllerLengthMax))
-    problems.push(...domainPathProblems(controller).map((text) => invalidValue(field, controller, text)))
-  }
-  return spec?.parameters === undefined ? problems : [...problems, ...validateParameters(spec.parameters)]
+function validate({ spec = {} }: IngressClass): Problems {
+  return collect(
+    checkLength('spec.controller', spec.controller, controllerLengthMax),
+    requireText('spec.controller', spec.controller, domainPathProblems),
+    spec.parameters && validateParameters(spec.parameters),
+  )
 }
 
-function validateParameters(parameters: IngressClassParametersReference): readonly FieldError[] {
+function validateParameters(parameters: IngressClassParametersReference): Problems {
   const at = 'spec.parameters'
-  const { scope = '', namespace } = parameters
-  const problems = [...referenceProblems(parameters, at)]
-  if (scope === '') return [...problems, required(`${at}.scope`)]
-  if (!scopes.includes(scope)) return [...problems, notSupported(`${at}.scope`, scope, scopes)]
-  if (scope === 'Cluster')
-    return namespace === undefined
-      ? problems
-      : [...problems, forbiddenField(`${at}.namespace`, "`parameters.scope` is set to 'Cluster'")]
-  if (namespace === undefined)
-    return [...problems, required(`${at}.namespace`, "`parameters.scope` is set to 'Namespace'")]
-  const texts = dns1123LabelProblems(namespace)
-  return [...problems, ...texts.map((text) => invalidValue(`${at}.namespace`, namespace, text))]
+  const { scope, namespace } = parameters
+  const why = `\`parameters.scope\` is set to '${scope}'`
+  return collect(
+    referenceProblems(parameters, at),
+    requireEnum(`${at}.scope`, scope, ['Cluster', 'Namespace']),
+    scope === 'Cluster' && forbidFields(at, parameters, ['namespace'], why),
+    scope === 'Namespace' && namespace === undefined && required(`${at}.namespace`, why),
+    scope === 'Namespace' && checkText(`${at}.namespace`, namespace, dns1123LabelProblems),
+  )
 }
 
 function parametersText({ spec }: IngressClass): string {

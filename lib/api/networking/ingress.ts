@@ -6,8 +6,16 @@
 import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required } from '../meta/field-error.ts'
+import {
+  checkEach,
+  checkEnum,
+  checkPort,
+  checkText,
+  collect,
+  type Problems,
+  requireText,
+} from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
 import { parseIpAddress } from '../meta/ip-address.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateBalancerStatus } from '../meta/status-validation.ts'
@@ -16,7 +24,6 @@ import {
   dns1123LabelProblems,
   dns1123SubdomainProblems,
   portNameProblems,
-  portNumberProblems,
   wildcardProblems,
 } from '../meta/names.ts'
 import type { HTTPIngressPath, Ingress, IngressBackend, IngressRule, IngressTLS } from '../types.ts'
@@ -24,31 +31,20 @@ import { referenceProblems } from './reference-validation.ts'
 
 const pathTypes = ['Exact', 'ImplementationSpecific', 'Prefix']
 
-function validateBackend(backend: IngressBackend | undefined, at: string, features: Features): FieldError[] {
+function validateBackend(backend: IngressBackend | undefined, at: string, features: Features): Problems {
   const { service, resource } = backend ?? {}
-  if (service !== undefined && resource !== undefined) {
-    return [invalidValue(at, '', 'cannot set both resource and service backends')]
-  }
-  if (resource !== undefined) return referenceProblems(resource, `${at}.resource`)
-  if (service === undefined) return [invalidValue(at, '', 'resource or service backend is required')]
-  const problems: FieldError[] = []
-  const name = service.name ?? ''
-  const { name: portName = '', number = 0 } = service.port ?? {}
+  if (service && resource) return [invalidValue(at, '', 'cannot set both resource and service backends')]
+  if (resource) return referenceProblems(resource, `${at}.resource`)
+  if (!service) return [invalidValue(at, '', 'resource or service backend is required')]
+  const { name = '', number = 0 } = service.port ?? {}
   const nameRule = features.gates.RelaxedServiceNameValidation ? dns1123LabelProblems : dns1035LabelProblems
-  if (name === '') problems.push(required(`${at}.service.name`))
-  else problems.push(...nameRule(name).map((text) => invalidValue(`${at}.service.name`, name, text)))
-  if (portName !== '' && number !== 0)
-    problems.push(invalidValue(at, '', 'cannot set both port name & port number'))
-  else if (portName === '' && number === 0) problems.push(required(at, 'port name or number is required'))
-  else if (number !== 0)
-    problems.push(
-      ...portNumberProblems(number).map((text) => invalidValue(`${at}.service.port.number`, number, text)),
-    )
-  else
-    problems.push(
-      ...portNameProblems(portName).map((text) => invalidValue(`${at}.service.port.name`, portName, text)),
-    )
-  return problems
+  return collect(
+    requireText(`${at}.service.name`, service.name, nameRule),
+    name !== '' && number !== 0 && invalidValue(at, '', 'cannot set both port name & port number'),
+    name === '' && number === 0 && required(at, 'port name or number is required'),
+    name === '' && number !== 0 && checkPort(`${at}.service.port.number`, number),
+    name !== '' && number === 0 && checkText(`${at}.service.port.name`, name, portNameProblems),
+  )
 }
 
 function pathProblems(text: string, isStrict: boolean): readonly string[] {
@@ -63,69 +59,55 @@ function pathProblems(text: string, isStrict: boolean): readonly string[] {
   ]
 }
 
-function validatePath(path: HTTPIngressPath, at: string, features: Features): FieldError[] {
-  const problems: FieldError[] = []
-  const type = path.pathType ?? ''
-  if (type === '') problems.push(required(`${at}.pathType`, 'pathType must be specified'))
-  else if (!pathTypes.includes(type)) problems.push(notSupported(`${at}.pathType`, type, pathTypes))
-  const text = path.path ?? ''
-  if (pathTypes.includes(type)) {
-    const found = pathProblems(text, type !== 'ImplementationSpecific')
-    problems.push(...found.map((problem) => invalidValue(`${at}.path`, text, problem)))
-  }
-  return [...problems, ...validateBackend(path.backend, `${at}.backend`, features)]
+function validatePath(
+  { pathType, path = '', backend }: HTTPIngressPath,
+  at: string,
+  features: Features,
+): Problems {
+  return collect(
+    pathType
+      ? checkEnum(`${at}.pathType`, pathType, pathTypes)
+      : required(`${at}.pathType`, 'pathType must be specified'),
+    pathTypes.includes(pathType) &&
+      checkText(`${at}.path`, path, (text) => pathProblems(text, pathType !== 'ImplementationSpecific')),
+    validateBackend(backend, `${at}.backend`, features),
+  )
 }
 
 /** A wildcard is allowed only as the first label. */
-function hostProblems(host: string, field: string): FieldError[] {
-  const texts = host.includes('*') ? wildcardProblems(host) : dns1123SubdomainProblems(host)
-  return texts.map((text) => invalidValue(field, host, text))
+function hostProblems(host: string): readonly string[] {
+  return host.includes('*') ? wildcardProblems(host) : dns1123SubdomainProblems(host)
 }
 
-function validateTls(tls: IngressTLS, at: string): readonly FieldError[] {
-  const name = tls.secretName ?? ''
-  const texts = name === '' ? [] : dns1123SubdomainProblems(name)
-  return [
-    ...(tls.hosts ?? []).flatMap((host, index) => hostProblems(host, `${at}.hosts[${index}]`)),
-    ...texts.map((text) => invalidValue(`${at}.secretName`, name, text)),
-  ]
+function validateTls(at: string, { hosts, secretName }: IngressTLS): Problems {
+  return collect(
+    checkEach(`${at}.hosts`, hosts, (field, host) => checkText(field, host, hostProblems)),
+    checkText(`${at}.secretName`, secretName || undefined, dns1123SubdomainProblems),
+  )
 }
 
-function validateRule(rule: IngressRule, at: string, features: Features): FieldError[] {
-  const host = rule.host ?? ''
-  const problems = host === '' ? [] : hostProblems(host, `${at}.host`)
-  if (parseIpAddress(host))
-    problems.unshift(invalidValue(`${at}.host`, host, 'must be a DNS name, not an IP address'))
-  if (rule.http === undefined) return problems
-  const paths = rule.http.paths ?? []
-  if (paths.length === 0) problems.push(required(`${at}.http.paths`))
-  return [
-    ...problems,
-    ...paths.flatMap((path, index) => validatePath(path, `${at}.http.paths[${index}]`, features)),
-  ]
+function validateRule({ host = '', http }: IngressRule, at: string, features: Features): Problems {
+  return collect(
+    parseIpAddress(host) && invalidValue(`${at}.host`, host, 'must be a DNS name, not an IP address'),
+    checkText(`${at}.host`, host || undefined, hostProblems),
+    http && !http.paths?.length && required(`${at}.http.paths`),
+    checkEach(`${at}.http.paths`, http?.paths, (field, path) => validatePath(path, field, features)),
+  )
 }
 
-function validate({ spec }: Ingress, features: Features): readonly FieldError[] {
-  const problems: FieldError[] = []
-  const rules = spec?.rules ?? []
-  if (rules.length === 0 && spec?.defaultBackend === undefined) {
-    problems.push(invalidValue('spec', [], 'either `defaultBackend` or `rules` must be specified'))
-  }
-  if (spec?.defaultBackend !== undefined)
-    problems.push(...validateBackend(spec.defaultBackend, 'spec.defaultBackend', features))
-  const name = spec?.ingressClassName
-  if (name !== undefined)
-    problems.push(
-      ...dns1123SubdomainProblems(name).map((text) => invalidValue('spec.ingressClassName', name, text)),
-    )
-  return [
-    ...problems,
-    ...rules.flatMap((rule, index) => validateRule(rule, `spec.rules[${index}]`, features)),
-    ...(spec?.tls ?? []).flatMap((tls, index) => validateTls(tls, `spec.tls[${index}]`)),
-  ]
+function validate({ spec = {} }: Ingress, features: Features): Problems {
+  return collect(
+    spec.defaultBackend
+      ? validateBackend(spec.defaultBackend, 'spec.defaultBackend', features)
+      : !spec.rules?.length &&
+          invalidValue('spec', [], 'either `defaultBackend` or `rules` must be specified'),
+    checkText('spec.ingressClassName', spec.ingressClassName, dns1123SubdomainProblems),
+    checkEach('spec.rules', spec.rules, (at, rule) => validateRule(rule, at, features)),
+    checkEach('spec.tls', spec.tls, validateTls),
+  )
 }
 
-function validateCreate(ingress: Ingress): readonly FieldError[] {
+function validateCreate(ingress: Ingress): Problems {
   const annotation = ingress.metadata.annotations?.['kubernetes.io/ingress.class']
   const name = ingress.spec?.ingressClassName
   if (annotation === undefined || name === undefined || annotation === name) return []

@@ -3,15 +3,15 @@
  *
  * Source: pkg/apis/networking.
  */
-import { protocols } from '../core/container-validation.ts'
+import { protocols, validatePortReference } from '../core/container-validation.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEach, checkEnum, checkPort, collect, type Problems } from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { isStrictlyInside, parseIpBlock } from '../meta/ip-address.ts'
 import { ipBlockProblems, ipBlockWarnings } from '../meta/ip-validation.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
-import { portNameProblems, portNumberProblems } from '../meta/names.ts'
 import { formatLabelSelector } from '../meta/selector.ts'
 import type {
   IPBlock,
@@ -42,78 +42,53 @@ function setDefaults(policy: NetworkPolicy): NetworkPolicy {
   })
 }
 
-function validatePorts(ports: readonly NetworkPolicyPort[] | undefined, at: string): FieldError[] {
-  return (ports ?? []).flatMap((port, index) => {
-    const field = `${at}.ports[${index}]`
-    const problems: FieldError[] = []
-    if (!protocols.includes(port.protocol ?? ''))
-      problems.push(notSupported(`${field}.protocol`, port.protocol, protocols))
-    return [...problems, ...portProblems(port, field)]
-  })
+function portProblems(at: string, { protocol = '', port, endPort }: NetworkPolicyPort): Problems {
+  const end = (text: string) => endPort !== undefined && invalidValue(`${at}.endPort`, endPort, text)
+  return collect(
+    checkEnum(`${at}.protocol`, protocol, protocols),
+    typeof port !== 'number' &&
+      end(`may not be specified when \`port\` is ${port === undefined ? 'not specified' : 'non-numeric'}`),
+    port !== undefined && validatePortReference(port, `${at}.port`),
+    typeof port === 'number' && (endPort ?? port) < port && end('must be greater than or equal to `port`'),
+    typeof port === 'number' && checkPort(`${at}.endPort`, endPort),
+  )
 }
 
-function portProblems({ port, endPort }: NetworkPolicyPort, field: string): readonly FieldError[] {
-  const end = (text: string) => invalidValue(`${field}.endPort`, endPort, text)
-  if (typeof port === 'number') {
-    const problems = portNumberProblems(port).map((text) => invalidValue(`${field}.port`, port, text))
-    if (endPort === undefined) return problems
-    if (endPort < port) problems.push(end('must be greater than or equal to `port`'))
-    return [...problems, ...portNumberProblems(endPort).map(end)]
-  }
-  const which = port === undefined ? 'not specified' : 'non-numeric'
-  const problems = endPort === undefined ? [] : [end(`may not be specified when \`port\` is ${which}`)]
-  return port === undefined
-    ? problems
-    : [...problems, ...portNameProblems(port).map((text) => invalidValue(`${field}.port`, port, text))]
+function peerProblems(at: string, { ipBlock, namespaceSelector, podSelector }: NetworkPolicyPeer): Problems {
+  const hasSelector = namespaceSelector !== undefined || podSelector !== undefined
+  return collect(
+    !ipBlock && !hasSelector && required(at, 'must specify a peer'),
+    validateLabelSelector(podSelector, `${at}.podSelector`),
+    validateLabelSelector(namespaceSelector, `${at}.namespaceSelector`),
+    ipBlock && blockProblems(ipBlock, `${at}.ipBlock`),
+    ipBlock && hasSelector && forbiddenField(at, 'may not specify both ipBlock and another peer'),
+  )
 }
 
-function validatePeers(peers: readonly NetworkPolicyPeer[] | undefined, at: string): readonly FieldError[] {
-  return (peers ?? []).flatMap((peer, index) => {
-    const field = `${at}[${index}]`
-    const { ipBlock, namespaceSelector, podSelector } = peer
-    const hasSelector = namespaceSelector !== undefined || podSelector !== undefined
-    if (ipBlock === undefined && !hasSelector) return [required(field, 'must specify a peer')]
-    return [
-      ...validateLabelSelector(podSelector, `${field}.podSelector`),
-      ...validateLabelSelector(namespaceSelector, `${field}.namespaceSelector`),
-      ...(ipBlock === undefined ? [] : blockProblems(ipBlock, `${field}.ipBlock`)),
-      ...(ipBlock !== undefined && hasSelector
-        ? [forbiddenField(field, 'may not specify both ipBlock and another peer')]
-        : []),
-    ]
-  })
-}
-
-function blockProblems({ cidr, except }: IPBlock, field: string): readonly FieldError[] {
+function blockProblems({ cidr, except }: IPBlock, field: string): Problems {
   if (!cidr) return [required(`${field}.cidr`)]
   const outer = parseIpBlock(cidr)
   if (outer === undefined) return ipBlockProblems(`${field}.cidr`, cidr)
-  return (except ?? []).flatMap((text, index) => {
-    const at = `${field}.except[${index}]`
+  return checkEach(`${field}.except`, except, (at, text) => {
     const inner = parseIpBlock(text)
     if (inner === undefined) return ipBlockProblems(at, text)
     return isStrictlyInside(outer, inner) ? [] : [invalidValue(at, text, 'must be a strict subset of `cidr`')]
   })
 }
 
-function validate({ spec }: NetworkPolicy): readonly FieldError[] {
-  return [
-    ...validateLabelSelector(spec?.podSelector, 'spec.podSelector'),
-    ...(spec?.ingress ?? []).flatMap(({ ports, from }, index) => [
-      ...validatePorts(ports, `spec.ingress[${index}]`),
-      ...validatePeers(from, `spec.ingress[${index}].from`),
-    ]),
-    ...(spec?.egress ?? []).flatMap(({ ports, to }, index) => [
-      ...validatePorts(ports, `spec.egress[${index}]`),
-      ...validatePeers(to, `spec.egress[${index}].to`),
-    ]),
-    ...((spec?.policyTypes?.length ?? 0) > 2
-      ? [invalidValue('spec.policyTypes', spec?.policyTypes, 'may not specify more than two policyTypes')]
-      : []),
-    ...(spec?.policyTypes ?? []).flatMap((type, index) =>
-      policyTypes.includes(type) ? [] : [notSupported(`spec.policyTypes[${index}]`, type, policyTypes)],
+function validate({ spec = {} }: NetworkPolicy): Problems {
+  const { policyTypes: types = [] } = spec
+  return collect(
+    validateLabelSelector(spec.podSelector, 'spec.podSelector'),
+    checkEach('spec.ingress', spec.ingress, (at, { ports, from }) =>
+      collect(checkEach(`${at}.ports`, ports, portProblems), checkEach(`${at}.from`, from, peerProblems)),
     ),
-  ]
+    checkEach('spec.egress', spec.egress, (at, { ports, to }) =>
+      collect(checkEach(`${at}.ports`, ports, portProblems), checkEach(`${at}.to`, to, peerProblems)),
+    ),
+    types.length > 2 && invalidValue('spec.policyTypes', types, 'may not specify more than two policyTypes'),
+    checkEach('spec.policyTypes', types, (at, type) => checkEnum(at, type, policyTypes)),
+  )
 }
 
 function peerWarnings(field: string, peers: readonly NetworkPolicyPeer[] = []): readonly string[] {

@@ -3,21 +3,16 @@
  *
  * Source: pkg/apis/networking/validation.
  */
-import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
+import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
 import { dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
 
 export function referenceProblems(
   reference: { readonly apiGroup?: string | undefined; readonly kind: string; readonly name: string },
   at: string,
-): FieldError[] {
-  const { apiGroup } = reference
-  const group = apiGroup === undefined ? [] : dns1123SubdomainProblems(apiGroup)
-  return [
-    ...group.map((text) => invalidValue(`${at}.apiGroup`, apiGroup, text)),
-    ...(['kind', 'name'] as const).flatMap((field) => {
-      const text = reference[field] ?? ''
-      if (text === '') return [required(`${at}.${field}`)]
-      return pathSegmentProblems(text).map((problem) => invalidValue(`${at}.${field}`, text, problem))
-    }),
-  ]
+): Problems {
+  return collect(
+    checkText(`${at}.apiGroup`, reference.apiGroup, dns1123SubdomainProblems),
+    requireText(`${at}.kind`, reference.kind, pathSegmentProblems),
+    requireText(`${at}.name`, reference.name, pathSegmentProblems),
+  )
 }

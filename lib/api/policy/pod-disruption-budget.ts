@@ -4,8 +4,8 @@
 import { shareProblems } from '../apps/workload-validation.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { collect } from '../meta/field-checks.ts'
-import { type FieldError, invalidValue, notSupported } from '../meta/field-error.ts'
+import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { invalidValue } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { validateConditions, validateCounts } from '../meta/status-validation.ts'
@@ -15,21 +15,17 @@ const evictionPolicies = ['AlwaysAllow', 'IfHealthyBudget']
 
 const zeroStatus = { disruptionsAllowed: 0, currentHealthy: 0, desiredHealthy: 0, expectedPods: 0 }
 
-function validate({ spec }: PodDisruptionBudget): readonly FieldError[] {
-  const problems: FieldError[] = []
-  if (spec?.minAvailable !== undefined && spec.maxUnavailable !== undefined) {
-    problems.push(invalidValue('spec', spec, 'minAvailable and maxUnavailable cannot be both set'))
-  }
-  const policy = spec?.unhealthyPodEvictionPolicy
-  if (policy !== undefined && !evictionPolicies.includes(policy)) {
-    problems.push(notSupported('spec.unhealthyPodEvictionPolicy', policy, evictionPolicies))
-  }
-  return [
-    ...problems,
-    ...shareProblems(spec?.minAvailable, 'spec.minAvailable'),
-    ...shareProblems(spec?.maxUnavailable, 'spec.maxUnavailable'),
-    ...validateLabelSelector(spec?.selector, 'spec.selector'),
-  ]
+function validate({ spec = {} }: PodDisruptionBudget): Problems {
+  const { minAvailable, maxUnavailable } = spec
+  return collect(
+    minAvailable !== undefined &&
+      maxUnavailable !== undefined &&
+      invalidValue('spec', spec, 'minAvailable and maxUnavailable cannot be both set'),
+    checkEnum('spec.unhealthyPodEvictionPolicy', spec.unhealthyPodEvictionPolicy, evictionPolicies),
+    shareProblems(minAvailable, 'spec.minAvailable'),
+    shareProblems(maxUnavailable, 'spec.maxUnavailable'),
+    validateLabelSelector(spec.selector, 'spec.selector'),
+  )
 }
 
 const columns: readonly Column<PodDisruptionBudget>[] = [

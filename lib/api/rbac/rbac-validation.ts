@@ -5,8 +5,8 @@
  */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEach, checkEnum, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, mapList, withFields } from '../meta/json.ts'
 import { dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
 import type { ObjectMeta, PolicyRule, RbacV1Subject, RoleRef } from '../types.ts'
@@ -22,35 +22,22 @@ export interface BindingLike {
 }
 
 /** Non-resource URLs are allowed only if `isCluster` is set. */
-export function validateRules(rules: readonly PolicyRule[] | undefined, isCluster: boolean): FieldError[] {
-  return (rules ?? []).flatMap((rule, index) => {
-    const at = `rules[${index}]`
-    const problems: FieldError[] = []
-    const urls = rule.nonResourceURLs ?? []
-    const hasResources =
-      (rule.apiGroups ?? []).length + (rule.resources ?? []).length + (rule.resourceNames ?? []).length > 0
-    if ((rule.verbs ?? []).length === 0)
-      problems.push(required(`${at}.verbs`, 'verbs must contain at least one value'))
-    if (urls.length > 0) {
-      if (!isCluster)
-        problems.push(
-          invalidValue(`${at}.nonResourceURLs`, urls, 'namespaced rules cannot apply to non-resource URLs'),
-        )
-      if (hasResources)
-        problems.push(
-          invalidValue(
-            `${at}.nonResourceURLs`,
-            urls,
-            'rules cannot apply to both regular resources and non-resource URLs',
-          ),
-        )
-      return problems
-    }
-    if ((rule.apiGroups ?? []).length === 0)
-      problems.push(required(`${at}.apiGroups`, 'resource rules must supply at least one api group'))
-    if ((rule.resources ?? []).length === 0)
-      problems.push(required(`${at}.resources`, 'resource rules must supply at least one resource'))
-    return problems
+export function validateRules(rules: readonly PolicyRule[] | undefined, isCluster: boolean): Problems {
+  return checkEach('rules', rules, (at, rule) => {
+    const { verbs = [], apiGroups = [], resources = [], resourceNames = [], nonResourceURLs = [] } = rule
+    const hasUrls = nonResourceURLs.length > 0
+    const refuseUrls = (text: string) =>
+      hasUrls && invalidValue(`${at}.nonResourceURLs`, nonResourceURLs, text)
+    const demand = (field: string, what: string) =>
+      !hasUrls && required(`${at}.${field}`, `resource rules must supply at least one ${what}`)
+    return collect(
+      verbs.length === 0 && required(`${at}.verbs`, 'verbs must contain at least one value'),
+      !isCluster && refuseUrls('namespaced rules cannot apply to non-resource URLs'),
+      apiGroups.length + resources.length + resourceNames.length > 0 &&
+        refuseUrls('rules cannot apply to both regular resources and non-resource URLs'),
+      apiGroups.length === 0 && demand('apiGroups', 'api group'),
+      resources.length === 0 && demand('resources', 'resource'),
+    )
   })
 }
 
@@ -68,48 +55,33 @@ export function setBindingDefaults<B extends BindingLike>(binding: B): B {
   })
 }
 
-function validateSubject(subject: RbacV1Subject, at: string, isNamespaced: boolean): FieldError[] {
-  const problems: FieldError[] = []
-  const name = subject.name ?? ''
-  const group = subject.apiGroup ?? ''
-  if (name === '') problems.push(required(`${at}.name`))
-  switch (subject.kind) {
-    case 'ServiceAccount':
-      if (name !== '')
-        problems.push(...dns1123SubdomainProblems(name).map((text) => invalidValue(`${at}.name`, name, text)))
-      if (group !== '') problems.push(notSupported(`${at}.apiGroup`, group, ['']))
-      if (!isNamespaced && (subject.namespace ?? '') === '') problems.push(required(`${at}.namespace`))
-      return problems
-    case 'User':
-    case 'Group':
-      if (group !== rbacGroup) problems.push(notSupported(`${at}.apiGroup`, group, [rbacGroup]))
-      return problems
-    default:
-      return [
-        ...problems,
-        notSupported(`${at}.kind`, subject.kind ?? '', ['Group', 'ServiceAccount', 'User']),
-      ]
-  }
+function validateSubject(subject: RbacV1Subject, at: string, isNamespaced: boolean): Problems {
+  const { kind = '', name, apiGroup = '', namespace } = subject
+  if (kind === 'ServiceAccount')
+    return collect(
+      requireText(`${at}.name`, name, dns1123SubdomainProblems),
+      checkEnum(`${at}.apiGroup`, apiGroup, ['']),
+      !isNamespaced && requireText(`${at}.namespace`, namespace),
+    )
+  return collect(
+    requireText(`${at}.name`, name),
+    checkEnum(`${at}.kind`, kind, ['Group', 'ServiceAccount', 'User']),
+    (kind === 'User' || kind === 'Group') && checkEnum(`${at}.apiGroup`, apiGroup, [rbacGroup]),
+  )
 }
 
 /** A namespaced binding may refer to either a Role or a ClusterRole. */
-export function validateBinding(binding: BindingLike, isNamespaced: boolean): FieldError[] {
-  const problems: FieldError[] = []
-  const reference: Partial<RoleRef> = binding.roleRef ?? {}
-  const { apiGroup = '', kind = '', name = '' } = reference
-  const kinds = isNamespaced ? ['ClusterRole', 'Role'] : ['ClusterRole']
-  if (apiGroup !== rbacGroup) problems.push(notSupported('roleRef.apiGroup', apiGroup, [rbacGroup]))
-  if (!kinds.includes(kind)) problems.push(notSupported('roleRef.kind', kind, kinds))
-  if (name === '') problems.push(required('roleRef.name'))
-  else problems.push(...pathSegmentProblems(name).map((text) => invalidValue('roleRef.name', name, text)))
-  ;(binding.subjects ?? []).forEach((subject, index) => {
-    problems.push(...validateSubject(subject, `subjects[${index}]`, isNamespaced))
-  })
-  return problems
+export function validateBinding({ roleRef, subjects }: BindingLike, isNamespaced: boolean): Problems {
+  return collect(
+    checkEnum('roleRef.apiGroup', roleRef?.apiGroup ?? '', [rbacGroup]),
+    checkEnum('roleRef.kind', roleRef?.kind ?? '', isNamespaced ? ['ClusterRole', 'Role'] : ['ClusterRole']),
+    requireText('roleRef.name', roleRef?.name, pathSegmentProblems),
+    checkEach('subjects', subjects, (at, subject) => validateSubject(subject, at, isNamespaced)),
+  )
 }
 
 /** `roleRef` is immutable. */
-export function validateBindingUpdate(next: BindingLike, previous: BindingLike): FieldError[] {
+export function validateBindingUpdate(next: BindingLike, previous: BindingLike): Problems {
   if (deepEqual(next.roleRef, previous.roleRef)) return []
   return [invalidValue('roleRef', next.roleRef, 'cannot change roleRef')]
 }

@@ -5,8 +5,8 @@
  */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, notSupported } from '../meta/field-error.ts'
+import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { forbiddenField } from '../meta/field-error.ts'
 import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { PriorityClass } from '../types.ts'
@@ -20,38 +20,24 @@ export const systemPriorities: Readonly<Record<string, number>> = {
 }
 const preemptionPolicies = ['Never', 'PreemptLowerPriority']
 
-function validate(priority: PriorityClass): readonly FieldError[] {
-  const name = priority.metadata.name ?? ''
-  const problems: FieldError[] = []
-  const isSystem = systemPriorities[name] === priority.value
-  if (name.startsWith('system-') && !isSystem) {
-    problems.push(
-      forbiddenField(
-        'metadata.name',
-        "priority class names with 'system-' prefix are reserved for system use only. error: " +
-          `${name} is not a known system priority class`,
-      ),
-    )
-  }
-  if (!isSystem && (priority.value ?? 0) > userPriorityMax) {
-    problems.push(
+function validate({ metadata: { name = '' }, value = 0, preemptionPolicy = '' }: PriorityClass): Problems {
+  const isSystem = systemPriorities[name] === value
+  const reserved = "priority class names with 'system-' prefix are reserved for system use only"
+  return collect(
+    !isSystem &&
+      name.startsWith('system-') &&
+      forbiddenField('metadata.name', `${reserved}. error: ${name} is not a known system priority class`),
+    !isSystem &&
+      value > userPriorityMax &&
       forbiddenField('value', `maximum allowed value of a user defined priority is ${userPriorityMax}`),
-    )
-  }
-  if (!preemptionPolicies.includes(priority.preemptionPolicy ?? '')) {
-    problems.push(notSupported('preemptionPolicy', priority.preemptionPolicy, preemptionPolicies))
-  }
-  return problems
+    checkEnum('preemptionPolicy', preemptionPolicy, preemptionPolicies),
+  )
 }
 
-function validateUpdate(next: PriorityClass, previous: PriorityClass): readonly FieldError[] {
-  const problems: FieldError[] = []
-  if (next.value !== previous.value)
-    problems.push(forbiddenField('value', 'may not be changed in an update.'))
-  if (next.preemptionPolicy !== previous.preemptionPolicy) {
-    problems.push(forbiddenField('preemptionPolicy', 'may not be changed in an update.'))
-  }
-  return problems
+function validateUpdate(next: PriorityClass, previous: PriorityClass): Problems {
+  return (['value', 'preemptionPolicy'] as const)
+    .filter((field) => next[field] !== previous[field])
+    .map((field) => forbiddenField(field, 'may not be changed in an update.'))
 }
 
 const columns: readonly Column<PriorityClass>[] = [
