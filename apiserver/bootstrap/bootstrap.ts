@@ -23,7 +23,6 @@ import { ensureDefaultStorageClass } from './default-storage-class.ts'
 import { extensionAuthentication } from './extension-authentication.ts'
 import { rbacObjects } from './rbac-objects.ts'
 import { ensureFlowObjects } from './flow-control.ts'
-import { namespaceObjects, priorityClassObjects } from './system-objects.ts'
 import { createIfMissing, ensureObject } from './writer.ts'
 
 /** Concurrent writes are batched by the store's group commit. */
@@ -162,4 +161,34 @@ function kubernetesService(parts: Parts): Named<KubeObject> {
       ],
     },
   }
+}
+
+const systemNamespaces: readonly string[] = ['default', 'kube-node-lease', 'kube-public', 'kube-system']
+
+function namespaceObjects(): readonly Named<KubeObject>[] {
+  return systemNamespaces.map((name) => ({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } }))
+}
+
+function priorityClassObjects(): readonly Named<KubeObject>[] {
+  const classes = [
+    {
+      name: 'system-cluster-critical',
+      value: 2_000_000_000,
+      description:
+        'Used for system critical pods that must run in the cluster, but can be moved to another node if necessary.',
+    },
+    {
+      name: 'system-node-critical',
+      value: 2_000_001_000,
+      description: 'Used for system critical pods that must not be moved from their current node.',
+    },
+  ]
+  return classes.map(({ name, value, description }) => ({
+    apiVersion: 'scheduling.k8s.io/v1',
+    kind: 'PriorityClass',
+    metadata: { name },
+    value,
+    description,
+    preemptionPolicy: 'PreemptLowerPriority',
+  }))
 }

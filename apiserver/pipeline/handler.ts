@@ -7,6 +7,7 @@
  * authorization and before the request takes seats.
  */
 import { badRequest, forbidden } from '../../lib/api/meta/status.ts'
+import { parseDuration } from '../../lib/api/meta/time.ts'
 import { type Clock, sleep, withDeadline } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { Metrics } from '../../lib/platform/metrics.ts'
@@ -30,7 +31,6 @@ import { isLongRunning } from './long-running.ts'
 import { readBody, sourceOf } from './read-body.ts'
 import { parseRequestInfo, type RequestInfo } from './request-info.ts'
 import { type MeasuredRequest, RequestMetrics } from './request-metrics.ts'
-import { requestTimeoutMs } from './request-timeout.ts'
 import { warningHeaders } from './warnings.ts'
 
 export interface HandlerParts {
@@ -250,4 +250,16 @@ async function authorize(
   if (decision.allowed) return
   const subject = { group: attributes.group, resource: attributes.resource }
   throw forbidden(subject, attributes.name, forbiddenText(attributes, decision.reason))
+}
+
+/** `?timeout=32s` can shorten the server's timeout but not extend it. @throws ApiError 400 */
+function requestTimeoutMs(query: URLSearchParams, maximumMs: number): number {
+  const text = query.get('timeout') ?? ''
+  if (text === '') return maximumMs
+  const wanted = parseDuration(text)
+  if (wanted === undefined)
+    throw badRequest(
+      `invalid timeout specified in the request URL - time: invalid duration ${JSON.stringify(text)}`,
+    )
+  return wanted > 0 ? Math.min(wanted, maximumMs) : maximumMs
 }

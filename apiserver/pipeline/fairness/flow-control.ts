@@ -20,7 +20,6 @@ import { distinguisherOf, matchFlow } from './flow-match.ts'
 import type { FlowObserver, LevelState, RejectReason } from './flow-metrics.ts'
 import type { PacedRequest, Pacer } from './pacer.ts'
 import { QueueSet, type Waiting } from './queue-set.ts'
-import { RetryAdvice } from './retry-advice.ts'
 import { seatsOf, costOf } from './work-estimate.ts'
 
 export interface SeatReservation {
@@ -321,4 +320,31 @@ function reconfigure(level: Level, config: LevelConfig): void {
   if (!config.queuing && before?.length) return
   level.queues = config.queuing && new QueueSet<Ticket>(config.queuing)
   for (const ticket of before?.drain() ?? []) level.queues?.add(ticket)
+}
+
+/** Seconds. */
+const retryAfterMax = 8
+
+/** Chooses `Retry-After`: one second, and longer while many requests are rejected, to spread out retries. */
+class RetryAdvice {
+  #seconds = 1
+  #sinceMs = Number.NEGATIVE_INFINITY
+  #refused = 0
+
+  /**
+   * Records a rejection. The delay doubles if rejections during the last delay exceeded the level's seats.
+   */
+  refused(nowMs: number, seats: number): number {
+    const isOver = nowMs - this.#sinceMs >= this.#seconds * 1000
+    if (isOver) {
+      const isOverloaded = this.#refused > seats
+      this.#seconds = isOverloaded
+        ? Math.min(retryAfterMax, this.#seconds * 2)
+        : Math.max(1, this.#seconds - 1)
+      this.#sinceMs = nowMs
+      this.#refused = 0
+    }
+    this.#refused += 1
+    return this.#seconds
+  }
 }

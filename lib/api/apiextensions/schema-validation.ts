@@ -15,19 +15,23 @@ import { compilePattern } from '../cel/library/regex.ts'
 import { checkEnum, collect, forbidFields, type Problems } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'
-import { defaultProblems } from './default-validation.ts'
+import { embeddedProblems } from './embedded-resources.ts'
 import {
   isIntOrString,
   metaFields,
   ownProperty,
   preserves,
+  reaching,
   type Schema,
   type SchemaLocation,
   valueSchema,
 } from './json-schema.ts'
 import { listTypeProblems } from './list-type-validation.ts'
+import { listProblems } from './list-validation.ts'
+import { pruneAndDefault } from './prune-and-default.ts'
 import { costProblems, type ExpressionCost, ruleCosts } from './rule-cost.ts'
 import { ruleDefinitionProblems } from './rule-validation.ts'
+import { valueProblems } from './value-validation.ts'
 
 /** The root keywords that remain meaningful when the status is validated separately. */
 const rootFields: ReadonlySet<string> = new Set([
@@ -341,4 +345,29 @@ function nestedIncompleteness(
     return nestedIncompleteness(property, ownProperty(structure, name), `${path}${end}`, `${from}${end}`)
   })
   return [...incompleteness(part, structure, path, from), ...items, ...properties]
+}
+
+const reachesDefaults = reaching(({ default: value }) => value !== undefined && value !== null)
+
+/** The defaults of a schema and its descendants must be valid, and have no field that would be pruned. */
+function defaultProblems(schema: Schema, path: string): Problems {
+  if (!reachesDefaults(schema)) return []
+  const items = schema.items === undefined ? [] : defaultProblems(schema.items, `${path}.items`)
+  const properties = Object.entries(schema.properties ?? {}).flatMap(([name, property]) =>
+    defaultProblems(property, `${path}.properties[${name}]`),
+  )
+  return [...ownDefaultProblems(schema, `${path}.default`), ...items, ...properties]
+}
+
+function ownDefaultProblems(schema: Schema, path: string): Problems {
+  const { default: value } = schema
+  if (value === undefined || value === null) return []
+  const isResource = schema['x-kubernetes-embedded-resource'] === true
+  const pruned = pruneAndDefault(value, schema, isResource, { withoutDefaults: true })
+  if (!deepEqual(pruned, value)) return [invalidValue(path, value, 'must not have unknown fields')]
+  return [
+    ...valueProblems(value, schema, path),
+    ...embeddedProblems(value, schema, path),
+    ...listProblems(value, schema, path),
+  ]
 }

@@ -21,7 +21,6 @@ import { imageVolumeProblems } from './pod-feature-validation.ts'
 import { hostnameProblems } from './pod-feature-validation.ts'
 import { withPodResourceDefaults } from './pod-level-resources.ts'
 import { qosClass } from './pod-resources.ts'
-import { withKeptStatusFields } from './pod-status-update.ts'
 import { setPodSpecDefaults } from './pod-spec-defaults.ts'
 import { validatePodSpec } from './pod-spec-validation.ts'
 import {
@@ -179,3 +178,24 @@ export const pods = defineKind<Pod>({
     'status.nominatedNodeName': (pod) => pod.status?.nominatedNodeName ?? '',
   },
 })
+
+/** Keeps the parts of a pod's status that a client built for an earlier release would clear. */
+function withKeptStatusFields(next: Pod, { status: before = {} }: Pod): Pod {
+  const { status = {} } = next
+  // A type may occur more than once, so each previous condition is matched only once.
+  const unmatched = [...(before.conditions ?? [])]
+  const conditions = mapList(status.conditions, (condition) => {
+    const index = unmatched.findIndex(({ type }) => type === condition.type)
+    const [known] = index < 0 ? [] : unmatched.splice(index, 1)
+    return withFields(condition, {
+      observedGeneration: condition.observedGeneration || known?.observedGeneration,
+    })
+  })
+  return withFields(next, {
+    status: withFields(status, {
+      conditions,
+      observedGeneration: status.observedGeneration || before.observedGeneration,
+      qosClass: status.qosClass ?? before.qosClass,
+    }),
+  })
+}
