@@ -1,7 +1,7 @@
 /**
  * OwnerReferencesPermissionEnforcement (disabled by default) protects what the garbage collector does with
- * `ownerReferences`. Changing them can delete the object, and `blockOwnerDeletion` acts like a finalizer of the
- * owner, so each needs the matching permission.
+ * `ownerReferences`. Changing them can delete the object, and `blockOwnerDeletion` acts like a finalizer of
+ * the owner, so each needs the matching permission.
  * Source: k8s.io/kubernetes plugin/pkg/admission/gc/gc_admission.go.
  */
 import type { Resource } from '../../lib/api/kind.ts'

@@ -7,7 +7,6 @@ import { schemaRevisionOf } from '../../lib/api/apiextensions/custom-kind.ts'
 import type { Kind } from '../../lib/api/kind.ts'
 import { ApiError, pageNotFound } from '../../lib/api/meta/status.ts'
 import { extend } from '../../lib/platform/collections/extend.ts'
-import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import type { Exchange, Route } from '../pipeline/exchange.ts'
@@ -40,16 +39,11 @@ export async function withCurrentSchema(
   const warningCount = warnings.length
   for (let isConfirmed = false; ; isConfirmed = true) {
     try {
-      return await attempt(
-        parts,
-        extend(exchange, { http: { ...http, body: sourceOf(body) } }),
-        route,
-        isConfirmed,
-      )
+      const rewound = extend(exchange, { http: { ...http, body: sourceOf(body) } })
+      return await attempt(parts, rewound, route, isConfirmed)
     } catch (error) {
       if (!(error instanceof SchemaOutdated)) throw error
     }
-    sometimes('custom resources: a request is served again with a newer schema')
     await parts.customResources.catchUp(signal)
     warnings.length = warningCount
   }

@@ -24,8 +24,8 @@ export interface Parent {
   /** Whether that revision has been current at some time during the request. */
   readonly isConfirmed: boolean
   /**
-   * Returns the error with which a later state refuses the write, if it does. A confirmed parent that has been
-   * replaced by another of its name counts as absent.
+   * Returns the error with which a later state refuses the write, if it does. A confirmed parent that has
+   * been replaced by another of its name counts as absent.
    */
   readonly refusalBy: (current: StoredObject | undefined, wasConfirmed: boolean) => Error | undefined
 }

@@ -1,4 +1,4 @@
-/** `test/upstream/cel/` compares the functions with Kubernetes'. These are the places where they are checked. */
+/** `test/upstream/cel/` compares the functions with Kubernetes'. This tests where they are checked. */
 import t from 'tap'
 import { mutatingAdmissionPolicies } from '../admissionregistration/mutating-admission-policy.ts'
 import { validateMatchConditions } from '../admissionregistration/expressions.ts'

@@ -1,6 +1,6 @@
 /**
- * Detects constructs that Skedia can evaluate but a release of Kubernetes rejects. Only new expressions are checked,
- * so expressions stored by earlier releases keep working.
+ * Detects constructs that Skedia can evaluate but a release of Kubernetes rejects. Only new expressions are
+ * checked, so expressions stored by earlier releases keep working.
  *
  * Source: k8s.io/apiserver pkg/cel/environment/base.go; cel-go cel/validator.go, ext/lists.go.
  */
@@ -22,8 +22,8 @@ interface Dialect {
 export const semverFunctions = ['semver', 'isSemver', 'major', 'minor', 'patch']
 const listFunctions = ['distinct', 'flatten', 'lists.range', 'reverse', 'slice', 'sort', 'sortBy']
 /**
- * The first release that accepts a function in a new expression. So that it can be rolled back, that is the one
- * after the release that has added the function.
+ * The first release that accepts a function in a new expression. That is one release after the function was
+ * added, so that a cluster can be rolled back.
  */
 const firstReleases: ReadonlyMap<string, number> = new Map([
   ...semverFunctions.map((name) => [name, 34] as const),
