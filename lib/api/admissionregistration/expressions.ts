@@ -119,7 +119,7 @@ export function validateMatchConditions(
 ): Problems {
   return collect(
     checkCount(field, conditions, conditionsMax),
-    checkEach(field, conditions, (at, { name, expression = '' }) =>
+    checkEach(field, conditions, (at, { name, expression = '' }: Partial<MatchCondition>) =>
       collect(
         requireText(`${at}.name`, name, qualifiedNameProblems),
         expressionProblems(expression, `${at}.expression`, features, () =>

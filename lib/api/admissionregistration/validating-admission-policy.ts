@@ -22,7 +22,7 @@ const reasons = ['Forbidden', 'Invalid', 'RequestEntityTooLarge']
 
 function validateValidation(
   at: string,
-  validation: Validation,
+  validation: Partial<Validation>,
   types: VariableTypes,
   features: Features,
 ): Problems {
@@ -53,10 +53,10 @@ function validate({ spec = {} }: ValidatingAdmissionPolicy, features: Features):
         checkEach('spec.validations', spec.validations, (at, validation) =>
           validateValidation(at, validation, types, features),
         ),
-        checkEach('spec.auditAnnotations', spec.auditAnnotations, (at, { key, valueExpression = '' }) =>
+        checkEach('spec.auditAnnotations', spec.auditAnnotations, (at, { key, valueExpression }) =>
           collect(
             requireText(`${at}.key`, key, qualifiedNameProblems),
-            expressionProblems(valueExpression, `${at}.valueExpression`, features, () =>
+            expressionProblems(valueExpression ?? '', `${at}.valueExpression`, features, () =>
               compileAnnotation(valueExpression, types),
             ),
           ),

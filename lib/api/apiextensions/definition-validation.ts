@@ -60,7 +60,7 @@ export function partPath(
 export function definitionProblems(definition: CustomResourceDefinition): Problems {
   const { metadata, spec, status } = definition
   if (spec === undefined) return [required('spec')]
-  const { names, group = '' } = spec
+  const [names, group] = [spec.names, spec.group ?? '']
   const text =
     'cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead'
   return collect(

@@ -90,9 +90,9 @@ function failureRuleProblems(rule: PodFailurePolicyRule, at: string, spec: JobSp
           invalidValue(at, '', 'specifying both OnExitCodes and OnPodConditions is not supported')
       : !onExitCodes && invalidValue(at, '', 'specifying one of OnExitCodes and OnPodConditions is required'),
     onExitCodes && exitCodeProblems(onExitCodes, `${at}.onExitCodes`, spec),
-    checkEach(`${at}.onPodConditions`, onPodConditions, (field, { type = '', status }) =>
+    checkEach(`${at}.onPodConditions`, onPodConditions, (field, { type, status }) =>
       collect(
-        checkText(`${field}.type`, type, qualifiedNameProblems),
+        checkText(`${field}.type`, type ?? '', qualifiedNameProblems),
         checkEnum(`${field}.status`, status, ['False', 'True', 'Unknown']),
       ),
     ),
@@ -100,7 +100,7 @@ function failureRuleProblems(rule: PodFailurePolicyRule, at: string, spec: JobSp
 }
 
 function exitCodeProblems(
-  codes: NonNullable<PodFailurePolicyRule['onExitCodes']>,
+  codes: Partial<NonNullable<PodFailurePolicyRule['onExitCodes']>>,
   at: string,
   { template }: JobSpec,
 ): Problems {

@@ -43,7 +43,7 @@ function setDefaults(node: Node): Node {
 
 function validateTaints(taints: readonly Taint[] | undefined): Problems {
   return collect(
-    checkEach('spec.taints', taints, (at, { key = '', value, effect }) =>
+    checkEach('spec.taints', taints, (at, { key = '', value, effect }: Partial<Taint>) =>
       collect(
         checkText(`${at}.key`, key, qualifiedNameProblems),
         checkText(`${at}.value`, value, labelValueProblems),

@@ -62,7 +62,7 @@ function validateContainers(pod: PodSpec, field: string): Problems {
 export function validatePodSpec(spec: PodSpec | undefined, field: string, features: Features): Problems {
   if (spec === undefined) return [required(`${field}.containers`)]
   const { securityContext = {} } = spec
-  const gates = spec.schedulingGates?.map(({ name = '' }) => name)
+  const gates = spec.schedulingGates?.map(({ name }) => name ?? '')
   return collect(
     validateVolumes(spec.volumes, `${field}.volumes`),
     validateContainers(spec, field),
@@ -93,8 +93,8 @@ export function validatePodSpec(spec: PodSpec | undefined, field: string, featur
     validateTopologySpread(spec.topologySpreadConstraints, `${field}.topologySpreadConstraints`, features),
     checkEach(`${field}.schedulingGates`, gates, (at, name) => checkText(at, name, qualifiedNameProblems)),
     checkUnique(`${field}.schedulingGates`, gates),
-    checkEach(`${field}.readinessGates`, spec.readinessGates, (at, { conditionType = '' }) =>
-      checkText(`${at}.conditionType`, conditionType, qualifiedNameProblems),
+    checkEach(`${field}.readinessGates`, spec.readinessGates, (at, { conditionType }) =>
+      checkText(`${at}.conditionType`, conditionType ?? '', qualifiedNameProblems),
     ),
     podSafetyProblems(spec, field),
     podFeatureProblems(spec, field, features),

@@ -94,8 +94,8 @@ function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): Problems 
 export function validateNodeAffinity(affinity: NodeAffinity, at: string): Problems {
   return collect(
     affinity[hard] && validateNodeSelector(`${at}.${hard}`, affinity[hard]),
-    checkEach(`${at}.${soft}`, affinity[soft], (item, { weight, preference = {} }) =>
-      collect(weightProblems(weight, item), validateNodeSelectorTerm(preference, `${item}.preference`)),
+    checkEach(`${at}.${soft}`, affinity[soft], (item, { weight, preference }) =>
+      collect(weightProblems(weight, item), validateNodeSelectorTerm(preference ?? {}, `${item}.preference`)),
     ),
   )
 }
@@ -148,7 +148,7 @@ export function validateTopologySpread(
   field: string,
   features: Features,
 ): Problems {
-  return checkEach(field, constraints, (at, constraint) => {
+  return checkEach(field, constraints, (at, constraint: Partial<TopologySpreadConstraint>) => {
     const { maxSkew = 0, minDomains = 1, topologyKey, labelSelector, matchLabelKeys } = constraint
     const keys = tryLabelSelectorFrom(labelSelector)?.requirements.map(({ key }) => key) ?? []
     // Merging adds each key to the selector once.

@@ -42,7 +42,7 @@ function prepare(slice: EndpointSlice): EndpointSlice {
   return mapFields(withDefaults(slice, { endpoints: [] }), 'endpoints.*.deprecatedTopology', () => undefined)
 }
 
-function validate({ addressType = '', endpoints, ports }: EndpointSlice): Problems {
+function validate({ addressType = '', endpoints, ports }: Partial<EndpointSlice>): Problems {
   const addressProblems = (at: string, address: string): Problems => {
     if (addressType === 'FQDN') return checkText(at, address, domainNameProblems)
     if (parseIpAddress(address)?.family === addressType) return nonSpecialIpProblems(at, address)

@@ -23,7 +23,7 @@ export interface BindingLike {
 
 /** Non-resource URLs are allowed only if `isCluster` is set. */
 export function validateRules(rules: readonly PolicyRule[] | undefined, isCluster: boolean): Problems {
-  return checkEach('rules', rules, (at, rule) => {
+  return checkEach('rules', rules, (at, rule: Partial<PolicyRule>) => {
     const { verbs = [], apiGroups = [], resources = [], resourceNames = [], nonResourceURLs = [] } = rule
     const hasUrls = nonResourceURLs.length > 0
     const refuseUrls = (text: string) =>
@@ -55,7 +55,7 @@ export function setBindingDefaults<B extends BindingLike>(binding: B): B {
   })
 }
 
-function validateSubject(subject: RbacV1Subject, at: string, isNamespaced: boolean): Problems {
+function validateSubject(subject: Partial<RbacV1Subject>, at: string, isNamespaced: boolean): Problems {
   const { kind = '', name, apiGroup = '', namespace } = subject
   if (kind === 'ServiceAccount')
     return collect(

@@ -20,7 +20,8 @@ export const systemPriorities: Readonly<Record<string, number>> = {
 }
 const preemptionPolicies = ['Never', 'PreemptLowerPriority']
 
-function validate({ metadata: { name = '' }, value = 0, preemptionPolicy = '' }: PriorityClass): Problems {
+function validate({ metadata, value = 0, preemptionPolicy = '' }: Partial<PriorityClass>): Problems {
+  const name = metadata?.name ?? ''
   const isSystem = systemPriorities[name] === value
   const reserved = "priority class names with 'system-' prefix are reserved for system use only"
   return collect(
