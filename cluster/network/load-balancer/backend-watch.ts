@@ -120,16 +120,9 @@ async function checkOnce(
   }
   let observing: AbortController | undefined
   const observeProcess = (): void => {
-    if (backend.health.kind === 'dead' || watch.activity() === undefined) return
     observing = new AbortController()
-    hasStopped(clock, watch, observing.signal).then(
-      (isStopped) => {
-        if (!isStopped) return
-        backend.record({ kind: 'overdue', startMs })
-        evict(log, backend)
-      },
-      () => {}, // the health check has ended
-    )
+    // It rejects when the health check ends first.
+    evictIfStopped({ clock, log }, watch, startMs, observing.signal).catch(() => {})
   }
   let overdue = clock.setTimer(timeout.ms, onOverdue)
   const timers = [clock.setTimer(lateCheckMs, observeProcess), clock.setTimer(timeout.ms / 2, probeMachine)]
@@ -162,6 +155,20 @@ function patienceMs({ backend, pool, timeout }: BackendWatch): number {
   const others = pool.backends.filter((other) => other !== backend && other.health.kind === 'ready')
   const roundTripMs = Math.min(...others.map(({ lastCheckTookMs }) => lastCheckTookMs))
   return Math.max(timeout.ms, Math.min(deadlinesMs.request, roundTripsPerStall * roundTripMs))
+}
+
+/** `startMs` is when the late health check began. @throws the reason of `signal` */
+async function evictIfStopped(
+  { clock, log }: Pick<WatchPlatform, 'clock' | 'log'>,
+  watch: BackendWatch,
+  startMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const { backend } = watch
+  if (backend.health.kind === 'dead' || watch.activity() === undefined) return
+  if (!(await hasStopped(clock, watch, signal))) return
+  backend.record({ kind: 'overdue', startMs })
+  evict(log, backend)
 }
 
 function recordLatency({ backend, timeout }: BackendWatch, tookMs: number): void {
