@@ -46,7 +46,7 @@ const excluded: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   'a component sets it during the run': {
     PodSpec: 'hostname priority subdomain',
-    PersistentVolumeSpec: 'csi',
+    PersistentVolumeSpec: 'csi persistentVolumeReclaimPolicy',
     PersistentVolumeClaimSpec: 'volumeName',
     NodeSpec: 'podCIDR podCIDRs',
     Taint: 'timeAdded',
