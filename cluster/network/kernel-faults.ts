@@ -141,7 +141,7 @@ export class KernelFaults {
         }
         case 'power-cut':
         case 'full-disk':
-          return this.#volumes.outcomeOf(kind, target)
+          return { evidence: this.#volumes.evidenceOf(kind, target) }
         case 'power-off':
         case 'pause':
         case 'isolate':

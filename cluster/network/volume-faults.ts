@@ -1,5 +1,4 @@
 /** The faults of volumes that have a disk of their own. Directories and hostPaths are never touched. */
-import type { Outcome } from '../../lib/faults/active/active-faults.ts'
 import { type FaultTarget, isMember, processesOf } from '../../lib/faults/active/fault-target.ts'
 import { FaultRefused } from '../../lib/faults/refusal.ts'
 import { readStoredVolumes, type StoredVolume } from '../../kubelet/volumes/volume-disks.ts'
@@ -46,7 +45,7 @@ export class VolumeFaults {
   }
 
   /** Names what the fault affects, and what it spares although a real one would not. */
-  outcomeOf(kind: 'power-cut' | 'full-disk', owner: FaultTarget): Outcome {
+  evidenceOf(kind: 'power-cut' | 'full-disk', owner: FaultTarget): string {
     const disks = this.#volumesOf(owner).flatMap((one) => (one.disk ? claimOf(one) : []))
     const done = kind === 'power-cut' ? 'dropped the unsynced data of' : 'filled the disk of'
     const parts = [disks.length > 0 ? `${done} ${disks.join(', ')}` : 'no claim has a disk on it']
@@ -56,8 +55,7 @@ export class VolumeFaults {
       parts.push(`syncing was not tested for the directories ${directories.join(', ')}`)
     const member = processesOf(layoutOf(this.#found.cluster), owner).find(isMember)
     if (member) parts.push(`the files of the store member ${member} were not affected`)
-    const volumes = { disks: disks.length, directories: directories.length }
-    return { evidence: parts.join('; '), ...(kind === 'power-cut' && { volumes }) }
+    return parts.join('; ')
   }
 
   /** The node's pods must be frozen or dead, or they would see I/O errors. */

@@ -341,12 +341,6 @@ export type Schedule = readonly Fault[]
 /** A schedule as a user may write it, in which an `isolate` without a `direction` means `both`. */
 export type WrittenSchedule = readonly (Fault | Omit<Extract<Fault, { kind: 'isolate' }>, 'direction'>)[]
 
-/** How many claims a power cut has hit on disks of their own, and how many it spared as mere directories. */
-export interface VolumeCounts {
-  readonly disks: number
-  readonly directories: number
-}
-
 /** A fault as it was injected. */
 export interface Injection {
   readonly fault: Fault
@@ -357,8 +351,6 @@ export interface Injection {
   readonly endMs: number
   /** Evidence that it took effect, such as `41 frames lost`, if there is any. */
   readonly evidence?: string | undefined
-  /** Set for the power cut of a machine or node. */
-  readonly volumes?: VolumeCounts
 }
 
 /** A user or a newer release can name a kind that has no row. */

@@ -118,13 +118,11 @@ export class Nemesis {
       faults.map(async (fault, index) => {
         const own = resolved[index] ?? []
         const undos = await Promise.all(own.map((each) => target.inject(each).catch(keepError)))
-        const volumes = undos.find((undo) => undo?.volumes)?.volumes
         const injection = {
           fault: { ...fault, atMs: fault.atMs ?? Math.round(requestedMs), durationMs: fault.durationMs ?? 0 },
           targets: own.flatMap((each, at) => (undos[at] ? each.target : [])),
           startMs: observedIn(undos)?.startMs ?? clock.monotonicMs(),
           endMs: Number.POSITIVE_INFINITY,
-          ...(volumes && { volumes }),
         }
         this.#injections.push(injection)
         onChange?.('begins', injection)

@@ -1,5 +1,5 @@
 /** What `Nemesis` injects faults into: a cluster, bare store members or a simulation. */
-import type { ProcessOrRole, Trigger, UntimedFault, VolumeCounts } from './fault.ts'
+import type { ProcessOrRole, Trigger, UntimedFault } from './fault.ts'
 
 export interface Target {
   /** The processes that a name or role stands for at this moment. There may be none. */
@@ -22,7 +22,6 @@ export interface Undo {
   (): Promise<string | void>
   /** Set if the target knows the times better than its caller. `endMs` is final after the call. */
   readonly observed?: { readonly startMs: number; readonly endMs: number }
-  readonly volumes?: VolumeCounts | undefined
 }
 
 export class UnsupportedFault extends RangeError {

@@ -5,7 +5,6 @@
 import { deepEqual } from '../../api/meta/json.ts'
 import { assert, codeOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
-import type { VolumeCounts } from '../fault.ts'
 import { type ActiveImpairment, parseImpairment } from '../impairments/impairment.ts'
 import { FaultRefused } from '../refusal.ts'
 import {
@@ -22,7 +21,6 @@ import { type WantedState, wantedState } from './wanted-state.ts'
 /** What a new fault was seen to do. */
 export interface Outcome {
   readonly evidence?: string | undefined
-  readonly volumes?: VolumeCounts | undefined
 }
 
 /** By the id of a new fault. One that has nothing to report is absent. */

@@ -29,14 +29,14 @@ export function injectorOf(clock: Clock, faults: ScheduledFaults): Target['injec
   return async (request) => {
     const begun = await begin(request)
     if (!begun) return undefined
-    const { fault, evidence = 'applied', volumes } = begun
+    const { fault, evidence = 'applied' } = begun
     const observed = { startMs: clock.monotonicMs() - begun.agoMs, endMs: Number.POSITIVE_INFINITY }
     const undo = async () => {
       const { agoMs = 0, hits = 0 } = (await end(fault.id)) ?? {}
       observed.endMs = Math.max(observed.startMs, clock.monotonicMs() - agoMs)
       return fault.kind === 'impairment' ? describeHits(fault.impairment, hits) : evidence
     }
-    return Object.assign(undo, { observed, volumes })
+    return Object.assign(undo, { observed })
   }
 }
 
