@@ -7,11 +7,13 @@ import { statefulSets } from '../lib/api/apps/stateful-set.ts'
 import { cronJobs } from '../lib/api/batch/cron-job.ts'
 import { jobs } from '../lib/api/batch/job.ts'
 import { leases } from '../lib/api/coordination/lease.ts'
+import { configMaps } from '../lib/api/core/config-map.ts'
 import { nodes } from '../lib/api/core/node.ts'
 import { persistentVolumeClaims } from '../lib/api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../lib/api/core/persistent-volume.ts'
 import { isPodReady } from '../lib/api/core/pod-conditions.ts'
 import { pods } from '../lib/api/core/pod.ts'
+import { secrets } from '../lib/api/core/secret.ts'
 import { provisionedByAnnotation } from '../lib/api/core/volume-binding.ts'
 import type { Kind } from '../lib/api/kind.ts'
 import { withValueAt } from '../lib/api/meta/json.ts'
@@ -214,4 +216,31 @@ t.test('a volume that was rescued with Retain is not deleted by a retry', async 
   edit(persistentVolumes, 'v', 'spec.persistentVolumeReclaimPolicy', 'Retain')
   await world.run(120_000)
   t.equal(callCount, failedCount)
+})
+
+t.test('a foreground deletion waits for a dependent of a dependent', async (t) => {
+  const { world, api } = await setUp('garbage-collector-controller')
+  const objectOf = (kind: string, name: string, owner?: ApiObject) => ({
+    apiVersion: 'v1',
+    kind,
+    metadata: {
+      name,
+      ownerReferences: owner && [ownerReferenceFor(owner, configMaps)],
+      finalizers: kind === 'Secret' ? ['example.com/held'] : [],
+    },
+  })
+  const top = api.set(configMaps, objectOf('ConfigMap', 'top'))
+  const middle = api.set(configMaps, objectOf('ConfigMap', 'middle', top))
+  await world.run(1000)
+  api.silenceWatches(secrets)
+  api.set(secrets, objectOf('Secret', 'bottom', middle))
+  api.change(configMaps, 'default', 'top', ({ metadata, ...map }) => ({
+    ...map,
+    metadata: { ...metadata, deletionTimestamp: '2026-01-01T00:00:00Z', finalizers: ['foregroundDeletion'] },
+  }))
+  await world.until(
+    () => Boolean(api.get(secrets, 'default', 'bottom')?.metadata.deletionTimestamp),
+    'the cascade',
+  )
+  t.ok(api.get(configMaps, 'default', 'middle') && api.get(configMaps, 'default', 'top'))
 })

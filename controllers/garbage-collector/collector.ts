@@ -2,6 +2,7 @@
 import { findKindByGvk } from '../../lib/api/catalog.ts'
 import type { Resource } from '../../lib/api/kind.ts'
 import { parseApiVersion } from '../../lib/api/meta/owner.ts'
+import type { OwnerReference } from '../../lib/api/types.ts'
 import type { WorkQueue } from '../../lib/client/index.ts'
 import type { ControllerEnvironment } from '../framework/controller.ts'
 import type { AbsentOwners } from './absent-owners.ts'
@@ -20,6 +21,10 @@ export interface Collector {
   /** The owners in foreground deletion for which the graph covers every kind that existed when it began. */
   readonly covered: WeakSet<GraphNode>
   readonly listDependents: (namespace: string | undefined) => Promise<Dependents>
+  /**
+   * Lists the owner references in the custom and aggregated kinds, whose watches cannot catch up on request.
+   */
+  readonly listReferences: (namespace: string | undefined) => Promise<readonly OwnerReference[]>
 }
 
 /** As upstream. A change of a CRD or an APIService causes a discovery at once, and another after a delay. */

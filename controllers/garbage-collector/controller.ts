@@ -6,7 +6,7 @@
  * says what to look at, and each deletion is based on live reads of the object and of its owners.
  *
  * A stale graph cannot show that an owner has no further dependents. Orphaning therefore lists every kind
- * (`orphaning.ts`), and the end of a foreground deletion confirms the caches and lists the other kinds.
+ * (`orphaning.ts`), and a foreground deletion confirms the caches and lists the other kinds.
  * Source: Kubernetes pkg/controller/garbagecollector.
  */
 import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
@@ -44,10 +44,10 @@ import {
 } from './graph.ts'
 import {
   collectedKinds,
-  hasBlockingDependent,
   isCommon,
   isObjectNotFound,
   listDependents,
+  listReferences,
   readLive,
 } from './live-reads.ts'
 import { OrphanedOwners } from './orphaned-owners.ts'
@@ -107,6 +107,7 @@ export const garbageCollectorController: Controller = {
       orphaned: new OrphanedOwners(setup.client),
       covered: new WeakSet(),
       listDependents: coalesceReads((namespace) => listDependents(setup.client, namespace)),
+      listReferences: coalesceReads((namespace) => listReferences(setup.client, namespace, found.listed())),
       deletions: queueFor('garbage-collector-delete', collect),
       orphans: queueFor('garbage-collector-orphan', orphan),
     }
@@ -167,9 +168,22 @@ async function collect(
     const delay = await coverKinds(context, collector, graph.get(reference.uid), uid)
     if (delay) return delay
   }
-  const action = decide({ live, owners, dependents: graph.dependentsOf(uid) })
+  let action = decide({ live, owners, dependents: graph.dependentsOf(uid) })
+  const isCascading = owners.some(({ state }) => state === 'waiting')
+  if (isCascading && action.type === 'delete' && action.policy !== 'Foreground') {
+    if (!confirmGraph(context)) return
+    const references = await collector.listReferences(identity.namespace)
+    if (references.some((each) => each.uid === uid))
+      action = decide({ live, owners, dependents: [{ isWaiting: false }] })
+  }
   const confirmed = action.type === 'none' ? undefined : context.confirm()
   if (confirmed) await execute(confirmed, { kind, live }, action)
+}
+
+/** Confirms the caches of which the graph is made. */
+function confirmGraph(context: ControllerContext): ConfirmedContext | undefined {
+  for (const { kind, scope } of cachedKinds) context.read(kind, scope)
+  return context.confirm()
 }
 
 /** Returns a delay for `uid` while the graph lacks a kind that the dependents of `owner` could have. */
@@ -268,12 +282,10 @@ async function finishForeground(
   sometimes('garbage collector: a foreground deletion waits for a dependent', blocking.length > 0)
   for (const dependent of blocking) if (!dependent.isWaiting) collector.deletions.add(dependent.identity.uid)
   if (blocking.length > 0 || !finalizers.includes(foregroundFinalizer)) return
-  // The graph is made of these caches.
-  for (const { kind, scope } of cachedKinds) context.read(kind, scope)
-  const confirmed = context.confirm()
+  const confirmed = confirmGraph(context)
   if (!confirmed) return
-  if (await hasBlockingDependent(context.client, node.identity, collector.found.listed()))
-    return afterGraphMiss
+  const references = await collector.listReferences(node.identity.namespace)
+  if (references.some((each) => each.uid === uid && each.blockOwnerDeletion)) return afterGraphMiss
   // Another finalizer may keep the owner, which then looks solid again. So the dependents that do not block
   // get one attempt first. They are queued too, which repeats an attempt that fails.
   const others =

@@ -5,6 +5,7 @@ import { commonKinds, findKind } from '../../lib/api/catalog.ts'
 import type { Kind, KubeObject, Resource } from '../../lib/api/kind.ts'
 import { ApiError, isNotFound, serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
+import type { OwnerReference } from '../../lib/api/types.ts'
 import { listAll } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
@@ -92,24 +93,22 @@ export async function listDependents(
   return { byOwner, unreadable }
 }
 
-/** Whether an object of these kinds blocks the owner's foreground deletion. An unreadable kind has none. */
-export async function hasBlockingDependent(
+/** The references of these kinds' objects to other objects. An unreadable kind has none. */
+export async function listReferences(
   client: ReadClient,
-  { uid, namespace }: Identity,
+  namespace: string | undefined,
   kinds: readonly Resource[],
-): Promise<boolean> {
-  let isBlocked = false
-  const blocks = ({ metadata }: KubeObject): boolean =>
-    metadata.uid !== uid &&
-    (metadata.ownerReferences ?? []).some((owner) => owner.uid === uid && owner.blockOwnerDeletion)
+): Promise<readonly OwnerReference[]> {
+  const references: OwnerReference[] = []
   await inBatches(
     kinds.filter(({ namespaced }) => namespaced || namespace === undefined),
     async (kind) => {
       const { items } = await listAll(client.resource(kind, namespace), { isMetadataOnly: true })
-      if (items.some(blocks)) isBlocked = true
+      for (const { metadata } of items)
+        references.push(...(metadata.ownerReferences ?? []).filter(({ uid }) => uid !== metadata.uid))
     },
   )
-  return isBlocked
+  return references
 }
 
 export function isCommon({ group, resource }: Resource): boolean {
