@@ -59,6 +59,7 @@ const slowTests = new Set([
   'cluster/library/memory.test.ts',
   'cluster/library/overlapping-faults.test.ts',
   'harness/sim/layers/life/lost-machine.test.ts',
+  'harness/sim/layers/progress/lost-machine.test.ts',
   'cluster/library/time-skip.test.ts',
   'lib/platform/connections/web-socket.test.ts',
   'store/backend/level/table-check.test.ts',
