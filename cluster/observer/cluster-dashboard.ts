@@ -1,5 +1,6 @@
 /**
- * Connects the dashboard to a supervised cluster. The supervisor loads this file when a viewer first connects.
+ * Connects the dashboard to a supervised cluster. The supervisor loads this file when a viewer first
+ * connects.
  */
 import { createApiClient } from '../../lib/client/index.ts'
 import { createDashboard, type Dashboard, type Subject } from '../dashboard/index.ts'

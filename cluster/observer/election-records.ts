@@ -28,7 +28,9 @@ export class ElectionRecords {
   readonly #files: Files
   readonly #dir: string
   readonly #supervisor: Supervisor
-  /** The records of other hosts, by the number of the machine. They are kept after that machine has failed. */
+  /**
+   * The records of other hosts, by the number of the machine. They are kept after that machine has failed.
+   */
   readonly #remote = new Map<number, HostRecords>()
   #elections: Elections | undefined
 

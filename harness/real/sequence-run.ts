@@ -228,7 +228,8 @@ export class SequenceRun {
 
   async #untilWhole(): Promise<Roles> {
     const { sampler, random } = this.#parts
-    // The faults before may have left a member behind. A write through each member shows that it has caught up.
+    // The faults before may have left a member behind. A write through each member shows that it has caught
+    // up.
     await Promise.all(this.members.map((member) => this.write(member)))
     await Promise.all(this.members.map((member) => sampler.sample(member)))
     return this.#until('all members to follow one leader', () => {

@@ -1,9 +1,10 @@
 /** What a reader sees who has only `report.html`. */
+import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { openPage } from '../../cluster/dashboard/testing/browser.ts'
-import { overprintedLabels, saveScreenshots } from '../../cluster/dashboard/testing/chromium.ts'
+import { overprintedLabels } from '../../cluster/dashboard/testing/chromium.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import type { FaultEffect, Injection } from '../../lib/faults/fault.ts'
@@ -51,7 +52,6 @@ async function openPlanted(name: string, items: readonly Item[] = seeds): Promis
 
 t.test('a stale read is shown with the longest valid order, and values stay text', { timeout }, async (t) => {
   const directory = await open('one', staleRun())
-  await saveScreenshots(page, 'stale-read')
   t.same(await texts('h1'), ['✗ violated'])
   t.match(await texts('#commands'), [`skedia replay '${directory}'`])
   t.match(await texts('.chart .conflict title'), [markupValue, 'get r/1 → ok [r/1=v49@51]'])
@@ -211,6 +211,33 @@ t.test('every fault has a label, or a row that names its kind', { timeout }, asy
   await page.keyboard.press('0')
   t.match(await texts('.chart > svg > .label'), kinds)
   t.same([await page.locator('.fault').count(), await overprintedLabels(page)], [60, []])
+})
+
+t.test("a Jepsen file's page has its nemesis, its indexes and the violated key", { timeout }, async (t) => {
+  const write = (process: number, key: number, value: number) =>
+    [':invoke', ':ok'].map((type) => `:type ${type} :process ${process} :f :write :value [${key} ${value}]`)
+  const nemesis = (f: string) => `:type :info :process :nemesis :f ${f} :value nil`
+  const events = [
+    ...[1, 2, 3].flatMap((value) => [...write(0, 7, value), ...write(1, 8, value)]),
+    ...[':start', ':start'].map(nemesis),
+    ':type :invoke :process 2 :f :read :value [8 nil]',
+    ':type :ok :process 2 :f :read :value [8 1]',
+    ...[':stop', ':stop'].map(nemesis),
+  ]
+  const lines = events.map((event, index) => `{:index ${index} :time ${index}000000 ${event}}`)
+  createNodeFiles().write(`${runs}/history.edn`, lines.join('\n'))
+  const args = ['replay', `${runs}/history.edn`, '--model', 'cas-register', '--runs', runs]
+  t.equal(spawnSync(process.execPath, ['bin/skedia.js', ...args]).status, 1)
+  await page.goto(`file://${runs}/latest/report.html`)
+  t.match(
+    [...(await texts('#findings h2')), ...(await texts('.order .stuck button'))],
+    ['index 15', /^index 15 process 2/],
+  )
+  await page.keyboard.press('0')
+  t.same(await texts('.label.of-client'), ['process 1', 'process 2', 'other keys'])
+  t.match(await texts('.fault text'), ['start'])
+  t.same([(await texts('.call.call-read')).length, (await texts('.call.call-write')).length], [1, 6])
+  t.same(await overprintedLabels(page), [])
 })
 
 t.test("a user's model and the faults of its run are on one page", { timeout }, async (t) => {

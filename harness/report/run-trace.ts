@@ -16,7 +16,7 @@ import { callOf } from '../history/describe.ts'
 import type { Run } from '../checkers/run.ts'
 import { objectsOf } from './object-events.ts'
 import { ruleOf, titleOf } from './rules.ts'
-import { describeInjection, timedLine } from './run-text.ts'
+import { describeFault, describeInjection, timedLine } from './run-text.ts'
 
 /** The trace has no linearization, because finding one takes a search. */
 export function traceOf(run: Run): Trace {
@@ -39,7 +39,7 @@ export function traceOf(run: Run): Trace {
     events: [...events, ...samples].sort((a, b) => a.atMs - b.atMs),
     complete,
     groups: [],
-    faults: run.strikes.map((injection) => spanOf(injection, run)),
+    faults: [...run.strikes.map((injection) => spanOf(injection, run)), ...(run.nemesis ?? [])],
     calls,
     findings: run.verdict.violations.map((violation) => ({
       ...findingOf(violation, calls),
@@ -96,17 +96,16 @@ export function messagesOf({
   return sent.slice(Math.max(0, count - 30), count + 10)
 }
 
-function spanOf(injection: Injection, { record, endMs: runEndMs }: Run): FaultSpan {
+function spanOf(injection: Injection, { record, endMs: runEndMs, scenario, verdict }: Run): FaultSpan {
   const { fault, targets, startMs, endMs } = injection
   const isActive = endMs === runEndMs
-  const text = describeInjection(injection).replace(
-    isActive ? / for \d+ ms: .*/ : /: (injected into .*|applied$)/,
-    '',
-  )
+  const timed = `${describeFault(injection)}${isActive ? '' : ` for ${Math.round(endMs - startMs)} ms`}`
+  // A simulation has no evidence beyond the injection itself, and that of an application is in its notes.
+  const hasEvidence = !isActive && scenario === undefined && verdict.coverage === undefined
   return {
     kind: fault.kind,
     label: [fault.kind, ...targets].join(' '),
-    detail: text + sidesOf(injection, record?.events ?? []),
+    detail: (hasEvidence ? describeInjection(injection) : timed) + sidesOf(injection, record?.events ?? []),
     targets,
     unpoweredNodes: isPowerLoss(fault.kind) ? targets.map(nodeOf) : [],
     startMs,

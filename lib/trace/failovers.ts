@@ -183,7 +183,9 @@ function quorumReturn(
 
 type Absence = Pick<FaultSpan, 'targets' | 'startMs' | 'endMs'>
 
-/** `events` are those of one member. A restarted member is back at its first turn, since a start takes time. */
+/**
+ * `events` are those of one member. A restarted member is back at its first turn, since a start takes time.
+ */
 function stoppedSpans(events: readonly TraceEvent[]): readonly Absence[] {
   return events.flatMap((event, index) => {
     if (!isStop(event)) return []

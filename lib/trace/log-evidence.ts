@@ -2,9 +2,9 @@
  * Picks the lines of the pods' logs that are most likely to explain a verdict: each pod's first error after
  * the first fault, and some lines that are unlike any before that fault.
  *
- * A fault can cause hundreds of new kinds of line. They are ranked by their words, because a program that does
- * something unusual names it in many different messages. A word counts less if it was also used before the
- * fault, or if the other pods use it too.
+ * A fault can cause hundreds of new kinds of line. They are ranked by their words, because a program that
+ * does something unusual names it in many different messages. A word counts less if it was also used before
+ * the fault, or if the other pods use it too.
  */
 import type { LogLine, Origin } from './events.ts'
 import { type ReadLine, readLine } from './log-lines.ts'

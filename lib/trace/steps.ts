@@ -219,13 +219,18 @@ type StatusStep = Step & Pick<StatusChange, 'status'> & { readonly names: readon
 function statusSteps(events: readonly TraceEvent[]): readonly StatusStep[] {
   const steps: StatusStep[] = []
   const changes = events.filter((event) => event.type === 'status')
-  for (const event of changes.filter((_, index) => !isFrozenToBeKilled(changes, index))) {
+  const hidden = new Set<TraceEvent>(changes.filter((_, index) => isFrozenToBeKilled(changes, index)))
+  for (const [index, event] of events.entries()) {
+    if (event.type !== 'status' || hidden.has(event)) continue
     const { atMs, process, status } = event
     // A kill can be recorded twice: when it is ordered, and when the process has ended.
     if (steps.findLast(({ names }) => names.includes(process))?.status === status) continue
     const last = steps.at(-1)
     const joined =
-      last?.status === status && atMs - last.atMs < togetherMs && !last.names.includes(process)
+      last?.status === status &&
+      events[index - 1]?.type === 'status' &&
+      atMs - last.atMs < togetherMs &&
+      !last.names.includes(process)
         ? steps.pop()
         : undefined
     const names = [...(joined?.names ?? []), process]

@@ -9,11 +9,12 @@ import { tmpdir } from 'node:os'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { openPage, requireChromium } from '../../cluster/dashboard/testing/browser.ts'
-import { overprintedLabels, saveScreenshots } from '../../cluster/dashboard/testing/chromium.ts'
+import { overprintedLabels } from '../../cluster/dashboard/testing/chromium.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { skipFile } from '../../lib/platform/testing/skip.ts'
 import type { Trace } from '../../lib/trace/trace.ts'
 import { testTimeoutMs as timeout } from './cluster.ts'
+import { saveScreenshots } from './screenshots.ts'
 import { hasKubectl } from './user.ts'
 
 if (!hasKubectl()) skipFile(t, 'needs kubectl')
@@ -177,8 +178,9 @@ void t.test('a takeover is recorded as an Event', { timeout }, async (t) => {
 
 void t.test('the terminal reports a lost and a regained quorum', { timeout }, async (t) => {
   const [from, target] = [terminal.length, `m${await leaderOf('m')}`]
-  await call('command', { action: 'kill', target })
+  await call('command', { action: 'power-off', target })
   t.ok(await printed(/✗ .* quorum lost/, from))
   await call('command', { action: 'start', target })
   t.ok(await printed(/✓ .* quorum regained, and m\d is the leader/, from))
+  t.ok(await printed(/store: m\d .* \(no quorum /, from))
 })

@@ -51,13 +51,3 @@ export function overprintedLabels(page: Page): Promise<readonly string[]> {
       .filter(([, b]) => a.left < b.right && b.left < a.right && a.top + 2 < b.bottom && b.top + 2 < a.bottom)
       .map(([other]) => text + ' over ' + other))`)
 }
-
-/** If `SKEDIA_SCREENSHOTS` names a directory, saves the window there as `NAME-dark.png` and `NAME.png`. */
-export async function saveScreenshots(page: Page, name: string): Promise<void> {
-  const directory = process.env['SKEDIA_SCREENSHOTS']
-  if (!directory) return
-  for (const colorScheme of ['dark', 'light'] as const) {
-    await page.emulateMedia({ colorScheme })
-    await page.screenshot({ path: `${directory}/${name}${colorScheme === 'dark' ? '-dark' : ''}.png` })
-  }
-}

@@ -17,3 +17,9 @@ t.test('the last lines are kept, although they repeat', async (t) => {
   for (let atMs = 0; atMs <= 2000; atMs += 1) log.add(atMs, `waiting ${atMs}`)
   t.match(log.events.slice(-2), [{ text: 'waiting 1999' }, { text: 'waiting 2000' }])
 })
+
+t.test('a long JSON line keeps its level and message', async (t) => {
+  const log = new PodLog('pod/db-0')
+  log.add(0, JSON.stringify({ query: 'x'.repeat(900), level: 'error', msg: 'no disk' }))
+  t.match(log.events, [{ text: /^\{"level":"error","message":"no disk","query":"x+…$/ }])
+})

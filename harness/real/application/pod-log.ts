@@ -11,7 +11,7 @@ const lastLinesKept = 100
 
 export class PodLog {
   readonly #pod: string
-  #lines: { readonly atMs: number; readonly text: string }[] = []
+  #lines: { readonly atMs: number; readonly text: string; readonly pattern: string }[] = []
   #omitted = 0
 
   constructor(pod: string) {
@@ -20,7 +20,7 @@ export class PodLog {
 
   get events(): readonly TraceEvent[] {
     const process = this.#pod
-    const lines = this.#lines.map((line): TraceEvent => ({ type: 'log', process, ...line }))
+    const lines = this.#lines.map(({ atMs, text }): TraceEvent => ({ type: 'log', process, atMs, text }))
     const text = `The log of ${process} was too long. ${counted(this.#omitted, 'line')} are omitted, the most repetitive first.`
     return this.#omitted > 0 ? [{ type: 'note', process, atMs: 0, text, isWarning: true }, ...lines] : lines
   }
@@ -31,14 +31,15 @@ export class PodLog {
       line.length > lineLengthMax ? withMessageFirst(line.slice(0, parsedLengthMax)) : line,
       lineLengthMax,
     ).replace(/\p{Cc}\[[\d;]*m|[^\P{Cc}\t]/gu, '')
-    if (text.trim() !== '' && this.#lines.push({ atMs, text }) > linesMax) this.#thin()
+    if (text.trim() === '') return
+    if (this.#lines.push({ atMs, text, pattern: readLine(text).pattern }) > linesMax) this.#thin()
   }
 
   /** A flood of similar lines must not displace the one line that tells of an election. */
   #thin(): void {
     const counts = new Map<string, number>()
     const ranked = this.#lines.map((line, index, { length }) => {
-      const pattern = readLine(line.text).pattern
+      const { pattern } = line
       const repeats = counts.get(pattern) ?? 0
       counts.set(pattern, repeats + 1)
       return { line, repeats: index >= length - lastLinesKept ? 0 : repeats }

@@ -2,6 +2,7 @@
 import { render, type VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { describeLoss } from '../losses.ts'
+import type { Step } from '../steps.ts'
 import { decodeReport, nameOfCall, type Report } from '../trace.ts'
 import { moment } from '../wording.ts'
 import { useKeys } from './keys.ts'
@@ -137,11 +138,7 @@ function Findings({
   const { findings, calls } = player.trace
   const [first, ...others] = findings.map(
     ({ atMs, title, message, rule, stack, calls: ids, lost, revision, details = [] }, index) => {
-      const cause = player.allSteps.findLast((step) =>
-        step.event?.type === 'object'
-          ? step.event.revision === revision
-          : step.event && step.tone === 'bad' && !step.isRoutine && step.atMs <= atMs,
-      )
+      const cause = suspectStep(player, atMs, revision)
       const [summary, ...more] = message.split('\n')
       return (
         <article>
@@ -197,6 +194,18 @@ function Findings({
         </details>
       )}
     </section>
+  )
+}
+
+function suspectStep(
+  { allSteps }: PlayerState,
+  atMs: number,
+  revision: number | undefined,
+): Step | undefined {
+  return allSteps.findLast((step) =>
+    step.event?.type === 'object'
+      ? step.event.revision === revision
+      : step.event && step.tone === 'bad' && !step.isRoutine && step.atMs <= atMs,
   )
 }
 
