@@ -135,7 +135,7 @@ async function freeObstacle(
   const own = [...(findings?.obstacles ?? [])].find(
     (claim) => !view.isHeld(claim) && (claim.status?.reservedFor ?? []).every(({ uid }) => uid === pod.uid),
   )
-  if (own && !state.confirm()) return undefined
+  if (own && !state.confirm()) return { nominatedNodeName: undefined, message: '' }
   if (own) await writer.deallocate(own, signal)
   sometimes('scheduler: a claim that its pod cannot use is deallocated', own !== undefined)
   return { nominatedNodeName: undefined, message: own ? 'deallocation of ResourceClaim completed' : '' }

@@ -10,6 +10,7 @@ export async function withAnySignal<T>(
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const joined = new AbortController()
+  setMaxListeners(0, joined.signal)
   const follow = (): void => {
     const aborted = sources.find((source) => source.aborted)
     if (aborted) joined.abort(aborted.reason)
