@@ -65,9 +65,10 @@ export const outagesWorkload: Workload = {
         metadata: { labels: { [zoneLabel]: lateNode } },
         spec: { taints: [reserved, { key: outOfServiceTaint, effect: 'NoExecute' }] },
       })
-      await user.create(pods, name, {
-        ...templateOf('stranded', 1, { nodeName: name, tolerations: [{ operator: 'Exists' }] }),
-      })
+      const pod = templateOf('stranded', 1, { nodeName: name, tolerations: [{ operator: 'Exists' }] })
+      // The apiserver would copy the node's zone, and the model of the API would not.
+      const labels = { ...pod.metadata?.labels, [zoneLabel]: lateNode }
+      await user.create(pods, name, { ...pod, metadata: { ...pod.metadata, labels } })
       await user.sleep(500)
       await user.patch(nodes, name, { spec: { taints: [reserved] } })
       await user.delete(pods, name)
