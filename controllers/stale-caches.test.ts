@@ -19,6 +19,7 @@ import type { Kind } from '../lib/api/kind.ts'
 import { withValueAt } from '../lib/api/meta/json.ts'
 import { ownerReferenceFor } from '../lib/api/meta/owner.ts'
 import { serviceUnavailable } from '../lib/api/meta/status.ts'
+import type { ConfigMap } from '../lib/api/persisted.ts'
 import { localPathDriver } from '../lib/api/storage/csi-calls.ts'
 import type { ApiObject } from '../lib/client/index.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
@@ -220,7 +221,7 @@ t.test('a volume that was rescued with Retain is not deleted by a retry', async 
 
 t.test('a foreground deletion waits for a dependent of a dependent', async (t) => {
   const { world, api } = await setUp('garbage-collector-controller')
-  const objectOf = (kind: string, name: string, owner?: ApiObject) => ({
+  const objectOf = (kind: string, name: string, owner?: ConfigMap) => ({
     apiVersion: 'v1',
     kind,
     metadata: {
