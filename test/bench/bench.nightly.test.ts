@@ -27,6 +27,7 @@ const reports = {
   'lifecycle --rounds 1 --idle-seconds 1': /to Ready, ms \| \d.*10 clients \| \d/s,
   'failures --rounds 1 --nodes 2 --pods 4 --only scheduler:.kill|after':
     /kill +\d.*restart +\d.*a kill +\d.*a pause +\d.*pods +\d/s,
+  'detection --only ^skedia|a-refusal-counts': /skedia \| held.*found [01] of 1 planted/s,
   'scheduler --nodes 50 --pods 100': /\| 50 \| skedia \| \d/,
   'apiserver --seconds 0.5 --clients 2 --formats json --pods 20 --watches 2': /at the end \| \d+ MB/,
 }

@@ -8,6 +8,7 @@ import { clinicTools } from '../../lib/platform/node/profiling/recorder.ts'
 import { withPorts } from '../../harness/real/children.ts'
 import { type ApiserverBenchOptions, benchApiserver, benchFormats } from './apiserver/apiserver.ts'
 import { benchCluster, type ClusterBenchOptions } from './cluster/cluster.ts'
+import type { DetectionOptions } from './detection.ts'
 import { benchFailures, type FailureBenchOptions } from './failures.ts'
 import { benchLifecycle, type LifecycleBenchOptions, lifecycleParts } from './lifecycle/lifecycle.ts'
 import { benchLinearizability } from './linearizability/linearizability.ts'
@@ -161,6 +162,13 @@ program
   .option('--only <regex>', 'the rows whose label matches', '.')
   .option('--rounds <n>', 'measurements per cell', parseNumber, 3)
   .action(benchLinearizability)
+
+program
+  .command('detection')
+  .description('how many planted bugs a default skedia check finds')
+  .option('--only <regex>', 'the rows whose name matches', '.')
+  .option('--port <p>', "the checks' base port", parseNumber, 16_450)
+  .action(async (flags: DetectionOptions) => (await import('./detection.ts')).benchDetection(flags))
 
 program
   .command('scheduler')
