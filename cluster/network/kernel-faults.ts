@@ -219,7 +219,9 @@ export class KernelFaults {
     const readText = (path: string) => files.readText(path === mountInfoPath ? mountInfo : path)
     for (const part of ['containers', 'pods', 'sandboxes'])
       await unmountUnder({ files: { ...files, readText }, processes }, `${this.#rootOf(node)}/${part}`)
-    if (wasCut) await this.#volumes.remount(target)
+    // The kubelet tries such a disk again for each pod that needs it, and reports the failure there.
+    for (const error of wasCut ? await this.#volumes.remount(target) : [])
+      this.#host.log.warn('a node boots without one of its disks', { node, error })
     try {
       recordPowerLoss(files, this.#rootOf(node))
     } catch (error) {

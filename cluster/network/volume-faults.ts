@@ -63,9 +63,10 @@ export class VolumeFaults {
     await Promise.all(this.#mountedDisksOf(node).map((disk) => disk.cutPower()))
   }
 
-  /** Follows `cutPower`, once the node's pods and kubelet have exited. */
-  async remount(node: FaultTarget): Promise<void> {
-    await Promise.all(this.#mountedDisksOf(node).map((disk) => disk.mount()))
+  /** Follows `cutPower`, once the node's pods and kubelet have exited. Returns the errors of failed disks. */
+  async remount(node: FaultTarget): Promise<readonly unknown[]> {
+    const results = await Promise.allSettled(this.#mountedDisksOf(node).map((disk) => disk.mount()))
+    return results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []))
   }
 
   /** Fills the disks of these owners, and frees all others. */

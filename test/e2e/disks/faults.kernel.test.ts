@@ -126,9 +126,11 @@ t.test('a node boots again after a power cut that fails halfway', { timeout }, a
   )
   const mountPoint = `${disksOf('n2')}/${defined(retained, 'the retained disk')}`
   execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', mountPoint])
-  // Without this file, the supervisor would repair the mount before the cut.
+  t.teardown(() => void execFileSync('umount', [mountPoint]))
+  // Without this file, the supervisor would refuse the fault before the cut.
   writeFileSync(`${mountPoint}/ballast`, '')
   await t.rejects(cluster.faults.powerCut('node/n2'), /not on a loop device/)
   await cluster.waitFor('a new boot id', async () => (await nodeInfos())[1]?.bootID !== before?.bootID)
   t.equal(await inPod('b', 'echo works >/data/new && cat /data/new'), 'works\n')
+  t.same(readdirSync(mountPoint), ['ballast'], 'the other file system is still mounted')
 })
