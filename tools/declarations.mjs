@@ -1,7 +1,7 @@
 /** Writes the type declarations of the package's entry points and their imports to `dist/types`. */
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { entryPoints } from './bundle.mjs'
 
 const relativeImport = /(?<=(?:from |import\(|import )['"])\.[^'"]*(?=\.[jt]s['"])/g
@@ -25,7 +25,7 @@ export function writeDeclarations(root) {
     for (const [path] of text.matchAll(relativeImport)) needed.add(join(dirname(source), `${path}.ts`))
     if (entryPoints.includes(source)) {
       mkdirSync(join(shipped, dirname(source)), { recursive: true })
-      writeFileSync(join(shipped, declaration), text.replace(relativeImport, (path) => join('../commonjs', dirname(source), path)))
+      writeFileSync(join(shipped, declaration), text.replace(relativeImport, (path) => relative(join(shipped, dirname(source)), join(commonJs, dirname(source), path))))
     } else if (/['"]fast-check['"]/.test(text)) throw new Error(`${source} exposes a type of fast-check, which only an entry point may do`)
   }
   writeFileSync(join(commonJs, 'package.json'), '{ "type": "commonjs" }\n')
