@@ -6,7 +6,7 @@ import { skipFile } from '../../lib/platform/testing/skip.ts'
 if (spawnSync('perl', ['-v']).error) skipFile(t, 'needs perl')
 
 t.test('every Perl program compiles under strict, without a warning', async (t) => {
-  const paths = ['kubelet', 'platform'].flatMap((module) =>
+  const paths = ['kubelet', 'lib/platform'].flatMap((module) =>
     readdirSync(module, { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.pl'))
       .map((path) => `${module}/${path}`),
