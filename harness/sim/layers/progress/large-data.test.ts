@@ -109,7 +109,10 @@ t.test('a cache that cannot sync stops only its own controllers, and is reported
   const manager = await startManager('c1', breaking('secrets'))
   await world.run(12_000)
   t.same([manager.isLeading(), await podCount()], [true, 1])
-  t.match(manager.stall(), /^garbage-collector-controller cannot list or watch .*secrets.*; legacy-\S+, serviceaccount-token-controller cannot/)
+  t.match(
+    manager.stall(),
+    /^garbage-collector-controller cannot list or watch .*secrets.*; legacy-\S+, serviceaccount-token-controller cannot/,
+  )
 })
 
 t.test('a leader that cannot list pods gives way to one that can', async (t) => {
