@@ -47,7 +47,7 @@ export function createInformers(
 ): Informers {
   const byName = new Map<
     string,
-    Pick<ReflectedCache<ApiObject>, 'hasSynced' | 'sync' | 'stall' | 'current'>
+    Pick<ReflectedCache<ApiObject>, 'hasSynced' | 'sync' | 'catchUp' | 'stall' | 'current'>
   >()
   const among = (only?: ReadonlySet<Syncing>) =>
     [...byName.values()].filter((each) => only?.has(each) ?? true)
@@ -81,7 +81,7 @@ export function createInformers(
       for (const informer of among()) informer.sync()
     },
     catchUp: () => {
-      if (isStarted) for (const informer of among()) informer.sync()
+      if (isStarted) for (const informer of among()) informer.catchUp()
     },
     current: async (signal) => void (await Promise.all(among().map((each) => each.current(signal)))),
     stall: (only, degree) =>

@@ -10,7 +10,7 @@ import { assert, AssertionFailed, messageOf } from '../platform/assert.ts'
 import { DeadlineExceeded, type Timer } from '../platform/clock.ts'
 import { sometimes } from '../platform/instrumentation/coverage.ts'
 import { deferred } from '../platform/async/deferred.ts'
-import { deadlinesMs, StallRecord } from '../platform/timeouts/liveness.ts'
+import { deadlinesMs, silencesMs, StallRecord } from '../platform/timeouts/liveness.ts'
 import { untilAborted, withAnySignal } from '../platform/async/signals.ts'
 import { stretched } from '../platform/timeouts/slowdown.ts'
 import type { TaskGroup } from '../platform/async/tasks.ts'
@@ -73,12 +73,14 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   readonly #source: Source<T>
   readonly #cache: Cache<T>
   readonly #progress: StallRecord
-  readonly #catchUp = coalesceReads<void, void>(() => this.#attemptCatchUp())
+  readonly #becomeCurrent = coalesceReads<void, void>(() => this.#attemptCatchUp())
   #reflector: AbortController | undefined
   #watch: WatchStream<T> | undefined
   #attempt: Attempt | undefined
   /** An attempt has timed out, and the cache has not caught up since. */
   #isSilent = false
+  /** The calls of `catchUp` that have not finished. */
+  #catchUpCount = 0
 
   constructor(group: InformerGroup, source: Source<T>) {
     const { platform, tasks, onSynced } = group
@@ -102,12 +104,12 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   }
 
   async current(signal: AbortSignal): Promise<Informer<T>> {
-    await untilAborted(this.#catchUp(), signal)
+    await untilAborted(this.#becomeCurrent(), signal)
     return this.stale
   }
 
   hasSynced(): boolean {
-    return this.#cache.hasSynced()
+    return this.#catchUpCount === 0 && this.#cache.hasSynced()
   }
 
   onChange(handler: InformerHandler<T>): () => void {
@@ -117,8 +119,19 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   /** Starts or restarts the reflector. `hasSynced` is false until the cache includes every earlier write. */
   sync(): void {
     this.#cache.markStale()
-    this.#progress.succeeded()
     this.#restart()
+  }
+
+  /** Gives the guarantee of `sync`, but keeps the open watch if a bookmark arrives on it. */
+  catchUp(): void {
+    this.#catchUpCount += 1
+    this.#progress.succeeded()
+    void this.#becomeCurrent()
+      .catch(() => this.sync())
+      .then(() => {
+        this.#catchUpCount -= 1
+        this.#group.onSynced()
+      })
   }
 
   /** Set while its lists or watches keep failing, or while a watch is silent although a reader waits. */
@@ -150,7 +163,9 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     sometimes('informer: a watch is opened again in order to catch up', revision === undefined)
     if (revision === undefined) return this.#restart()
     attempt.awaited = revision
-    this.#whenSilent(attempt, bookmarkSilenceMs, () => this.#restart())
+    // A new leader does nothing until it has caught up, so it gives up on a watch sooner.
+    const silenceMs = this.#catchUpCount > 0 ? silencesMs.requests : bookmarkSilenceMs
+    this.#whenSilent(attempt, silenceMs, () => this.#restart())
     this.#noteProgress(false)
   }
 

@@ -178,4 +178,5 @@ for (const [canCatchUp, claim] of [
     await world.run(1000)
     t.same([second.status().running, await podCount(), count(/^POST .*\/pods\?/)], [true, 4, 1])
     t.equal(count(/v1\/pods\?limit/), canCatchUp ? 0 : 1)
+    t.equal(count(/v1\/(nodes|replicasets|services)\?/), 0, 'its other watches stay open')
   })
