@@ -4,15 +4,16 @@ import { AssertionFailed } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { simIdentity, SimWorld } from '../../lib/platform/sim/index.ts'
 import { createContext } from './context.ts'
+import { soleTerm } from '../../lib/client/leadership/term.ts'
 
-function setUp() {
+function setUp(overrides = {}) {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'c1', machine: world.machine('c1') })
   const tls = simIdentity('ca', 'c1')
   const client = createApiClient(platform, { servers: ['https://a1:6443'], tls, userAgent: 'test' })
   const term = new NextTerm(platform, client)
   const { tasks } = term
-  void term.lead({ signal: tasks.signal, fence: undefined, exclusiveFromMs: 0, started: () => {} })
+  void term.lead({ ...soleTerm(tasks.signal), ...overrides })
   const fatalErrors: Error[] = []
   const fatal = (error: Error) => void fatalErrors.push(error)
   const running = createContext({ ...platform, fatal }, { identity: 'c1', client, rootCa: 'ca' }, term)
@@ -35,6 +36,21 @@ t.test('a failed assertion in a reconcile is fatal, and another error is retried
     fatalErrors.map(({ name }) => name),
     ['AssertionFailed'],
   )
+})
+
+t.test('only a controller that calls outside waits while the term is not exclusive', async (t) => {
+  const { world, tasks, running } = setUp({ exclusively: () => whenClosed })
+  const whenClosed = new Promise((_, reject) => tasks.signal.addEventListener('abort', reject))
+  const ran: string[] = []
+  for (const callsOutside of [false, true]) {
+    const setup = running.setupOf({ name: 'ttl-controller', callsOutside })
+    const work = async () => void ran.push(`${callsOutside}`)
+    setup.every('periodic', 1000, work)
+    setup.reconcileKeys({ name: `keys ${callsOutside}`, sources: [], reconcile: work }).add('key')
+  }
+  await Promise.all([running.start(), world.run(100)])
+  await tasks.close()
+  t.same(ran, ['false', 'false'])
 })
 
 t.test('a periodic task that is interrupted by the end of a term logs no error', async (t) => {

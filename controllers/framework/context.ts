@@ -81,6 +81,7 @@ export function createContext(
     for (const queue of registration.queues) queue.release()
     for (const start of registration.starters) start()
   }
+  const exclusively: LoopOptions['run'] = async (work) => await (await term.begun()).exclusively(work)
   return {
     setupOf: (controller) => {
       const registration = newRegistration(controller)
@@ -110,6 +111,7 @@ export function createContext(
         api,
         cacheOf,
         tasks,
+        run: controller.callsOutside ? exclusively : (work) => work(),
         waits: registration.waits,
       })
     },

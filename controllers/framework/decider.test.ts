@@ -12,6 +12,7 @@ import { emptyClient } from '../../lib/client/model/discovery.ts'
 import { TestWorld } from '../../lib/client/testing/world.ts'
 import { createContext } from './context.ts'
 import type { ControllerContext, ControllerSetup } from './controller.ts'
+import { soleTerm } from '../../lib/client/leadership/term.ts'
 
 const mapOf = (name: string) => ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } })
 const secretOf = (name: string) => ({ apiVersion: 'v1', kind: 'Secret', metadata: { name } })
@@ -33,7 +34,7 @@ async function setUp(...starts: ((setup: ControllerSetup) => unknown)[]) {
   const fatalErrors: string[] = []
   const platform = { ...world.store.platform, fatal: (error: Error) => void fatalErrors.push(error.message) }
   const term = new NextTerm(platform, client)
-  void term.lead({ signal: term.tasks.signal, fence: undefined, exclusiveFromMs: 0, started: () => {} })
+  void term.lead(soleTerm(term.tasks.signal))
   const running = createContext(platform, { identity: 'c1', client, rootCa: 'ca' }, term)
   starts.forEach((start, index) =>
     start(running.setupOf({ name: ['ttl-controller', 'job-controller'][index] ?? '' })),

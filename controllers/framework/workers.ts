@@ -6,7 +6,7 @@ import {
   isNamespaceTerminating,
   isNotFound,
 } from '../../lib/api/meta/status.ts'
-import type { WorkQueue } from '../../lib/client/index.ts'
+import type { LeaderTerm, WorkQueue } from '../../lib/client/index.ts'
 import { AssertionFailed, messageOf } from '../../lib/platform/assert.ts'
 import { withAnySignal } from '../../lib/platform/async/signals.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
@@ -24,6 +24,8 @@ const pollPeriodMsMax = 60_000
 
 export interface LoopOptions extends DeciderOptions {
   readonly tasks: TaskGroup
+  /** Runs each reconcile. For a controller that calls outside, this is `LeaderTerm.exclusively`. */
+  readonly run: LeaderTerm['exclusively']
   /** Receives each `ReconcileResult.wait`, by queue and key. */
   readonly waits: Map<string, StallRecord>
 }
@@ -68,13 +70,14 @@ export class QueueWorkers {
     const queue = this.#queue
     const state = this.#states.get(key) ?? newState(new Reader(() => queue.add(key)))
     this.#states.set(key, state)
+    const reconcileKey = (context: ControllerContext) => {
+      const subject = sources[0]?.find(key)
+      if (subject !== state.subject) state.memory.clear()
+      state.subject = subject
+      return reconcile(context, key)
+    }
     try {
-      const { wait, requeueAfterMs } = await decider.decide(state, (context) => {
-        const subject = sources[0]?.find(key)
-        if (subject !== state.subject) state.memory.clear()
-        state.subject = subject
-        return reconcile(context, key)
-      })
+      const { wait, requeueAfterMs } = await this.#options.run(() => decider.decide(state, reconcileKey))
       this.#noteWait(key, wait)
       if (wait && requeueAfterMs === undefined) return queue.addRateLimited(key)
       queue.forget(key)
@@ -110,9 +113,11 @@ export function runPeriodically(
   const state = newState(undefined)
   runDecider(options, name, async (decider, signal) => {
     while (!signal.aborted) {
-      await decider.decide(state, task).catch((error: unknown) => {
-        if (!signal.aborted) report(platform, name, '', error)
-      })
+      await options
+        .run(() => decider.decide(state, task))
+        .catch((error: unknown) => {
+          if (!signal.aborted) report(platform, name, '', error)
+        })
       await sleep(clock, periodMs, signal).catch(() => {})
     }
   })

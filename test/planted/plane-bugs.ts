@@ -53,9 +53,9 @@ export const planeBugs: readonly Patch[] = [
   },
   {
     name: 'a-leader-ignores-its-lease-expiry',
-    file: 'lib/client/leadership/leader-election.ts',
-    find: 'role.expiresMs - clock.monotonicMs()',
-    replace: 'role.expiresMs + 9 * this.#config.renewDeadlineMs - clock.monotonicMs()',
+    file: 'lib/client/leadership/term-deadline.ts',
+    find: 'const leftMs = this.#expiresMs -',
+    replace: 'const leftMs = this.#expiresMs + 9 * this.#config.renewDeadlineMs -',
   },
   {
     name: 'a-pod-below-the-partition-is-updated',

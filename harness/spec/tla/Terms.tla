@@ -1,6 +1,6 @@
 ------------------------------- MODULE Terms -------------------------------
 (***************************************************************************)
-(* Fenced leaders: lib/client/leadership/ and apiserver/leadership/.           *)
+(* Fenced leaders: lib/client/leadership/ and apiserver/leadership/.       *)
 (* See docs/decisions/fenced-leaders.md.                                   *)
 (*                                                                         *)
 (* Each acquisition of the Lease begins a term. A leader may be paused for *)
@@ -64,13 +64,14 @@ Acquire(how) ==
        /\ waits' = [waits EXCEPT ![t] = IF isEarly /\ On("defer-calls") THEN {lease.holder} ELSE {}]
        /\ UNCHANGED <<expired, cache, goal, requests, sent, applied, faults>>
 
-\* A renewal is conditional on the Lease's revision, so only the holder's succeeds.
+\* A renewal is conditional on the Lease's revision, so only the holder's succeeds. A fenced term may renew late.
 Renew(t, promise) ==
-    /\ t = lease.holder /\ t \notin expired /\ mode[t] # "foreign"
+    /\ t = lease.holder /\ mode[t] # "foreign" /\ (t \in expired => mode[t] = "fenced")
+    /\ expired' = expired \ {t}
     /\ promise => mode[t] = "fenced" /\ (On("drain-first") => ~HasUnfenced(t))
     /\ Write([lease EXCEPT !.promise = promise])
     /\ mode' \in {[mode EXCEPT ![t] = how] : how \in IF promise THEN {"fenced"} ELSE {"fenced", "unfenced"}}
-    /\ UNCHANGED <<expired, waits, cache, goal, requests, sent, applied, faults>>
+    /\ UNCHANGED <<waits, cache, goal, requests, sent, applied, faults>>
 
 StopFencing(t) ==
     /\ ~On("withdraw-first") /\ mode[t] = "fenced" /\ mode' = [mode EXCEPT ![t] = "unfenced"]

@@ -61,8 +61,8 @@ export interface Holder {
   readonly term: OwnTerm
   readonly sinceMs: number
   /**
-   * `Expire`: it stops then, unless it has renewed the Lease. No candidate counts the Lease as expired
-   * earlier.
+   * `Expire`: it then stops whatever is not fenced, unless it has renewed the Lease; see `term-deadline.ts`.
+   * No candidate counts the Lease as expired earlier.
    */
   readonly expiresMs: number
   /** The time between renewals. */

@@ -19,7 +19,7 @@ import { leases } from '../../api/coordination/lease.ts'
 import { isAlreadyExists, isConflict, isNotFound } from '../../api/meta/status.ts'
 import type { Lease } from '../../api/types.ts'
 import { assert, AssertionFailed, defined, messageOf } from '../../platform/assert.ts'
-import { exactClock, parseTime, sleep, type Timer, withLivenessClock } from '../../platform/clock.ts'
+import { exactClock, parseTime, sleep, withLivenessClock } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/instrumentation/coverage.ts'
 import { absenceLevel, backoffMs, backoffs, StallRecord } from '../../platform/timeouts/liveness.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
@@ -50,6 +50,7 @@ import {
 import { LeaseView } from './lease-view.ts'
 import { type LeaseWriter, leasesFor, released } from './lease-writes.ts'
 import { awaitSuspicion } from './suspicion.ts'
+import { TermDeadline } from './term-deadline.ts'
 import { type LeaderTerm, TermFence } from './term.ts'
 
 export interface LeaderElectionSettings extends Partial<LeaderElectionTimings> {
@@ -315,20 +316,11 @@ class Elector {
       labels: ['name'],
     })
     const work = new TaskGroup((error) => this.#platform.fatal(error))
-    const expiry = new AbortController()
-    let timer: Timer | undefined
-    let timedMs: number | undefined
+    const deadline = new TermDeadline(clock, this.#config)
     this.#onStep = () => {
       const { role } = this.candidate
-      if (role.kind !== 'holder') return timer?.cancel()
-      fence.isFenced = role.term.mode.kind === 'fenced'
-      // After a pause, a new timer would fire only after all the overdue work of the expired term.
-      if (role.expiresMs === timedMs) return
-      timedMs = role.expiresMs
-      timer?.cancel()
-      timer = clock.setTimer(role.expiresMs - clock.monotonicMs(), () =>
-        expiry.abort(new Error('the renew deadline has passed')),
-      )
+      if (role.kind === 'holder') fence.isFenced = role.term.mode.kind === 'fenced'
+      deadline.follow(role)
     }
     this.#onStep()
     this.#isRenewalDue = false
@@ -346,6 +338,7 @@ class Elector {
       fence,
       exclusiveFromMs:
         exactClock(clock).monotonicMs() + (this.#holder.term.waitsUntilMs - clock.monotonicMs()),
+      exclusively: (unfenced) => deadline.exclusively(unfenced, work.signal),
       started: () => {
         if (work.isClosed || this.candidate.role.kind !== 'holder') return
         this.#step({ kind: 'started' })
@@ -354,7 +347,7 @@ class Elector {
       },
     }
     work.run('term', async () => await this.#options.onStartedLeading(term))
-    await withAnySignal([signal, expiry.signal], (either) => this.#renew(fence, either))
+    await withAnySignal([signal, deadline.signal], (either) => this.#renew(fence, either))
     this.#onStep = undefined
     status.set(0, { name: leaseName })
     log.info(signal.aborted ? 'stopped leading' : 'lost leadership', { lease: leaseName, identity })

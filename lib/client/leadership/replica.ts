@@ -22,7 +22,7 @@ import {
   runLeaderElection,
 } from './leader-election.ts'
 import { leaderElectionTimings } from './lease-timing.ts'
-import { fencedClient, type LeaderTerm } from './term.ts'
+import { fencedClient, type LeaderTerm, soleTerm } from './term.ts'
 
 /** What a standby has noted for its term, such as the keys of deleted objects, must not grow forever. */
 const preparationMsMax = 3_600_000
@@ -79,9 +79,7 @@ export function runReplica(platform: ElectionPlatform, options: ReplicaOptions):
     prepareLater()
   }
   if (options.isAlone) {
-    tasks.run('sole term', (signal) =>
-      lead({ signal, fence: undefined, exclusiveFromMs: 0, started: () => {} }),
-    )
+    tasks.run('sole term', (signal) => lead(soleTerm(signal)))
     const holder = (): string => options.identity
     return { isLeading: () => !tasks.isClosed, holder, stall: () => undefined, close: () => tasks.close() }
   }

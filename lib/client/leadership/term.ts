@@ -18,8 +18,18 @@ export interface LeaderTerm {
    * call to a storage driver or a cloud, must wait until then.
    */
   readonly exclusiveFromMs: number
+  /**
+   * Runs `work` that cannot be fenced. It waits while the renew deadline has passed, and `signal` aborts if
+   * that deadline passes during `work`. @throws the error of `work`; the signal's reason
+   */
+  exclusively<T>(work: () => Promise<T>): Promise<T>
   /** Call this once the caches are filled. Until then a late renewal is expected, and raises no suspicion. */
   started(): void
+}
+
+/** The term of a replica that has no rival, and so needs no Lease. */
+export function soleTerm(signal: AbortSignal): LeaderTerm {
+  return { signal, fence: undefined, exclusiveFromMs: 0, exclusively: (work) => work(), started: () => {} }
 }
 
 /** Gives the API client the term for each request, and records whether the term's writes could be sent. */

@@ -274,6 +274,42 @@ t.test(
   },
 )
 
+/** The store serves no write for 25 s, which begins just as the leader's machine has become slow. */
+async function stallRenewals({ world, servers, c1 }: Awaited<ReturnType<typeof setUp>>, slowdown: number) {
+  const [send, gate] = [servers.store.txn.bind(servers.store), deferred<void>()]
+  servers.store.txn = (request) => gate.promise.then(() => send(request))
+  c1.process.platform.clock.slowdown = () => slowdown
+  await world.run(25_000)
+  return () => gate.resolve()
+}
+
+t.test('a starved leader outlasts its renew deadline, and starts no unfenced work meanwhile', async (t) => {
+  const setup = await setUp()
+  const { world, c1, c2 } = setup
+  world.kill(c2.process)
+  const resume = await stallRenewals(setup, 20)
+  let hasRun = false
+  void c1.term().exclusively(async () => (hasRun = true))
+  await world.run(5000)
+  t.same([c1.term().signal.aborted, hasRun], [false, false])
+  resume()
+  await world.run(10_000)
+  t.same([c1.terms.length, c1.term().signal.aborted, hasRun], [1, false, true])
+})
+
+for (const [what, slowdown, options, work] of [
+  ['on a healthy machine', 1, {}, async () => {}],
+  ['with timings that the user has chosen', 20, { settings: { retryPeriodMs: 2000 } }, async () => {}],
+  ['while unfenced work runs', 20, {}, () => deferred<void>().promise],
+] as const)
+  t.test(`a term ends at its renew deadline ${what}`, async (t) => {
+    const setup = await setUp(options)
+    setup.world.kill(setup.c2.process)
+    void setup.c1.term().exclusively(work)
+    await stallRenewals(setup, slowdown)
+    t.ok(setup.c1.term().signal.aborted)
+  })
+
 t.test('a standby that has had one long wait for the CPU still takes over within 6 s', async (t) => {
   const { world, c1, c2, untilLeads } = await setUp()
   c2.process.platform.clock.slowdown = () => 20
