@@ -92,7 +92,7 @@ If you name no release, the cluster acts as 1.36 but is more lenient, so that pr
 working. It accepts some requests that Kubernetes refuses, and returns a warning for them. It stores some fields whose feature gates
 are off. It also turns on \`ContainerStopSignals\`, \`HPAConfigurableTolerance\`, \`MaxUnavailableStatefulSet\`, \`PodLevelResources\` and \`WatchList\`.
 
-The built-in roles, the OpenAPI schemas and CEL's functions are those of 1.36 in every release.
+The built-in roles and the OpenAPI schemas are those of 1.36 in every release.
 
 ## Resources
 

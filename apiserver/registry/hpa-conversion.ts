@@ -5,6 +5,7 @@
  */
 import type { KubeObject } from '../../lib/api/kind.ts'
 import { fieldOf, isArray, isObject, type JsonObject, valueAt } from '../../lib/api/meta/json.ts'
+import { lookupTable } from '../../lib/platform/encoding/lookup-table.ts'
 
 const prefix = 'autoscaling.alpha.kubernetes.io/'
 const metricsAnnotation = `${prefix}metrics`
@@ -91,13 +92,13 @@ function takeCpu(
 }
 
 /** Maps each metric type to its source field, as in `{type: 'Pods', pods: {…}}`. */
-const sources: Readonly<Record<string, string>> = {
+const sources = lookupTable<string>({
   Resource: 'resource',
   ContainerResource: 'containerResource',
   Pods: 'pods',
   Object: 'object',
   External: 'external',
-}
+})
 
 type Change = (source: JsonObject, isObjectMetric: boolean) => JsonObject
 

@@ -11,6 +11,7 @@
  * Source: Kubernetes pkg/controller/certificates/signer/signer.go, pkg/apis/certificates/helpers.go.
  */
 import type { CertificateRequest } from '../../lib/api/certificates/certificate-request.ts'
+import { lookupTable } from '../../lib/platform/encoding/lookup-table.ts'
 
 export const clientSigner = 'kubernetes.io/kube-apiserver-client'
 export const kubeletClientSigner = 'kubernetes.io/kube-apiserver-client-kubelet'
@@ -22,12 +23,12 @@ export const nodeUserPrefix = 'system:node:'
 
 type Check = (request: CertificateRequest, usages: readonly string[]) => string | undefined
 
-const checks: Readonly<Record<string, Check>> = {
+const checks = lookupTable<Check>({
   [clientSigner]: (_, usages) => clientProblem(usages),
   [kubeletClientSigner]: kubeletClientProblem,
   [kubeletServingSigner]: kubeletServingProblem,
   [legacySigner]: () => undefined,
-}
+})
 
 /** True for a signer whose requests this cluster signs. */
 export function isOwnSigner(name: string): boolean {

@@ -4,6 +4,7 @@
  */
 import { parseQuantity, toWhole } from '../../lib/api/meta/quantity.ts'
 import type { MachineUsage } from '../host/node-host.ts'
+import { lookupTable } from '../../lib/platform/encoding/lookup-table.ts'
 
 export type Pressure = 'Memory' | 'Disk' | 'PID'
 
@@ -32,7 +33,7 @@ const files: Signal['of'] = (usage) => ({ left: usage.filesAvailable, total: usa
 const bytes: Signal['of'] = (usage) => ({ left: usage.diskAvailableBytes, total: usage.diskCapacityBytes })
 
 /** Images and pods share a filesystem, so `imagefs` equals `nodefs`. */
-const signals: Readonly<Record<string, Signal>> = {
+const signals = lookupTable<Signal>({
   'memory.available': {
     resource: 'memory',
     of: (usage, memoryBytes) => ({ left: usage.memoryAvailableBytes, total: memoryBytes }),
@@ -45,7 +46,7 @@ const signals: Readonly<Record<string, Signal>> = {
     resource: 'pids',
     of: (usage) => ({ left: usage.processesAvailable, total: usage.processesCapacity }),
   },
-}
+})
 
 /** @throws Error on an invalid threshold */
 export function parseThresholds(text: string): readonly Threshold[] {

@@ -6,9 +6,10 @@
 import type { TlsRules, TlsVersion } from '../../lib/platform/network.ts'
 import type { StoreFlags } from './flags.ts'
 import { refuse } from './refusal.ts'
+import { lookupTable } from '../../lib/platform/encoding/lookup-table.ts'
 
 /** Maps the IANA names of TLS 1.2 suites to OpenSSL's. */
-const suites: Readonly<Record<string, string>> = {
+const suites = lookupTable<string>({
   TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: 'ECDHE-ECDSA-AES128-GCM-SHA256',
   TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384: 'ECDHE-ECDSA-AES256-GCM-SHA384',
   TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256: 'ECDHE-RSA-AES128-GCM-SHA256',
@@ -28,13 +29,13 @@ const suites: Readonly<Record<string, string>> = {
   TLS_RSA_WITH_AES_128_CBC_SHA256: 'AES128-SHA256',
   TLS_RSA_WITH_AES_128_CBC_SHA: 'AES128-SHA',
   TLS_RSA_WITH_AES_256_CBC_SHA: 'AES256-SHA',
-}
+})
 /** TLS 1.3 suites have the same name in both. */
 const newSuites = ['TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256', 'TLS_AES_128_GCM_SHA256']
 /** Supported by Go, but not by Node's OpenSSL. */
 const brokenSuite = /_(RC4|3DES)_/
 
-const versions: Readonly<Record<string, TlsVersion>> = { 'TLS1.2': 'TLSv1.2', 'TLS1.3': 'TLSv1.3' }
+const versions = lookupTable<TlsVersion>({ 'TLS1.2': 'TLSv1.2', 'TLS1.3': 'TLSv1.3' })
 
 /** The rules for both client and peer connections. @throws CliError E_USAGE */
 export function protocolRulesOf(flags: StoreFlags): TlsRules {

@@ -8,6 +8,7 @@ import { CelError, type Issue } from './errors.ts'
 import type { Expression } from './expression.ts'
 import { type CelType, dyn, typeName } from './types.ts'
 import { compilePattern } from './library/regex.ts'
+import { lookupTable } from '../../platform/encoding/lookup-table.ts'
 
 type Types = ReadonlyMap<Expression, CelType>
 
@@ -37,7 +38,7 @@ const hasOrderedItems = (list: CelType): boolean =>
   list.kind !== 'list' || !unordered.includes(itemKindOf(list))
 
 /** Whether Kubernetes has the overload, for the functions of which Skedia has more. A method has a dot. */
-const hasOverload: Readonly<Record<string, (first: CelType, count: number) => boolean>> = {
+const hasOverload = lookupTable<(first: CelType, count: number) => boolean>({
   '.flatten': (list, count) => count > 1 || ['list', 'dyn', 'parameter'].includes(itemKindOf(list)),
   '.isSorted': hasOrderedItems,
   '.max': hasOrderedItems,
@@ -46,7 +47,7 @@ const hasOverload: Readonly<Record<string, (first: CelType, count: number) => bo
   '.sign': () => false,
   '.sort': hasOrderedItems,
   string: ({ kind }) => kind !== 'type',
-}
+})
 const conversions = new Set(['bool', 'bytes', 'double', 'duration', 'int', 'string', 'timestamp', 'uint'])
 const patternFunctions = new Set(['matches', 'find', 'findAll'])
 const inputs = new Set(['object', 'oldObject', 'params', 'self', 'oldSelf'])

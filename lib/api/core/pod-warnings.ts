@@ -13,6 +13,7 @@ import { appArmorPrefix, seccompContainer, seccompPod } from './pod-annotations.
 import { containersByField } from './pod-containers.ts'
 import { fractionWarnings } from './resource-validation.ts'
 import { volumeWarnings } from './volume-warnings.ts'
+import { lookupTable } from '../../platform/encoding/lookup-table.ts'
 
 /** A pod or pod template, with its path in the enclosing object. */
 export interface PodInObject {
@@ -40,7 +41,7 @@ export function podIn(object: KubeObject): PodInObject | undefined {
   return undefined
 }
 
-const nodeLabels: Readonly<Record<string, string>> = {
+const nodeLabels = lookupTable<string>({
   'beta.kubernetes.io/arch': 'deprecated since v1.14; use "kubernetes.io/arch" instead',
   'beta.kubernetes.io/os': 'deprecated since v1.14; use "kubernetes.io/os" instead',
   'beta.kubernetes.io/instance-type':
@@ -49,7 +50,7 @@ const nodeLabels: Readonly<Record<string, string>> = {
     'deprecated since v1.17; use "topology.kubernetes.io/region" instead',
   'failure-domain.beta.kubernetes.io/zone':
     'deprecated since v1.17; use "topology.kubernetes.io/zone" instead',
-}
+})
 
 const annotations: Readonly<Record<string, string>> = {
   'scheduler.alpha.kubernetes.io/critical-pod':

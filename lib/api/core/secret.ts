@@ -12,6 +12,7 @@ import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { Secret } from '../types.ts'
 import { base64Bytes, sizeProblems, validateImmutable, validateKeys } from './config-data-validation.ts'
+import { lookupTable } from '../../platform/encoding/lookup-table.ts'
 
 function setDefaults(secret: Secret): Secret {
   const { stringData, ...rest } = withDefaults(secret, { type: 'Opaque' })
@@ -24,12 +25,12 @@ function setDefaults(secret: Secret): Secret {
 }
 
 /** Keys that a type of secret must have. */
-const requiredKeys: Readonly<Record<string, readonly string[]>> = {
+const requiredKeys = lookupTable<readonly string[]>({
   'kubernetes.io/tls': ['tls.crt', 'tls.key'],
   'kubernetes.io/dockercfg': ['.dockercfg'],
   'kubernetes.io/dockerconfigjson': ['.dockerconfigjson'],
   'kubernetes.io/ssh-auth': ['ssh-privatekey'],
-}
+})
 const serviceAccountNameAnnotation = 'kubernetes.io/service-account.name'
 
 function isJson(base64: string): boolean {

@@ -178,6 +178,7 @@ void t.test('stringData overrides data, and a typed Secret requires its keys', (
     secrets.validate(secretOf({ type: 'kubernetes.io/tls', data: { 'tls.crt': 'eA==' } }), defaultFeatures),
     [{ field: 'data[tls.key]' }],
   )
+  t.same(secrets.validate(secretOf({ type: 'constructor' }), defaultFeatures), [], 'any type is allowed')
   t.match(secrets.validate(secretOf({ data: { 'bad key': 'eA==' } }), defaultFeatures), [
     { field: 'data[bad key]' },
   ])

@@ -160,3 +160,11 @@ void t.test('an unsupported field is rejected with the same message as upstream'
   t.ok(fieldSelectorProblem(nodes, parseFieldSelector('metadata.namespace=x')))
   t.end()
 })
+
+void t.test('the name of a member of Object.prototype is no operator', (t) => {
+  for (const operator of ['constructor', 'toString', '__proto__']) {
+    t.throws(() => parseLabelSelector(`app ${operator} (web)`), SelectorError)
+    t.throws(() => labelSelectorFrom({ matchExpressions: [{ key: 'app', operator }] }), SelectorError)
+  }
+  t.end()
+})

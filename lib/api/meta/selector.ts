@@ -1,13 +1,14 @@
 /**
  * Compiles label selectors from strings (`app=web,tier in (a,b),!old`) and `LabelSelector` objects.
  *
- * Requirements are sorted by key, and values are sorted and deduplicated, so equal selectors print
- * identically. A missing LabelSelector matches nothing, and an empty one matches everything.
+ * Requirements are sorted by key, and values are sorted and deduplicated, as Kubernetes prints them.
+ * A missing LabelSelector matches nothing, and an empty one matches everything.
  *
  * Source: k8s.io/apimachinery pkg/labels, pkg/apis/meta/v1/helpers.go.
  */
 import type { LabelSelector } from '../types.ts'
 import { labelValueProblems, qualifiedNameProblems } from './names.ts'
+import { lookupTable } from '../../platform/encoding/lookup-table.ts'
 
 export type SelectorOperator = '=' | '==' | '!=' | 'in' | 'notin' | 'exists' | '!' | 'gt' | 'lt'
 
@@ -83,14 +84,14 @@ function tokensOf(text: string): string[] {
 }
 
 const symbols = new Set(['==', '!=', '=', '!', '>', '<', ',', '(', ')'])
-const words: Readonly<Record<string, SelectorOperator>> = { in: 'in', notin: 'notin' }
-const signs: Readonly<Record<string, SelectorOperator>> = {
+const words = lookupTable<SelectorOperator>({ in: 'in', notin: 'notin' })
+const signs = lookupTable<SelectorOperator>({
   '=': '=',
   '==': '==',
   '!=': '!=',
   '>': 'gt',
   '<': 'lt',
-}
+})
 
 class Parser {
   readonly #tokens: readonly string[]
@@ -179,12 +180,12 @@ export function parseLabelSelector(text: string): Selector {
   return newSelector(new Parser(text).parse())
 }
 
-const operators: Readonly<Record<string, SelectorOperator>> = {
+const operators = lookupTable<SelectorOperator>({
   In: 'in',
   NotIn: 'notin',
   Exists: 'exists',
   DoesNotExist: '!',
-}
+})
 
 /**
  * Compiles a `LabelSelector`. Undefined selects nothing, `{}` everything.
@@ -285,7 +286,7 @@ function formatRequirement({ key, operator, values }: Requirement): string {
   }
 }
 
-/** The inverse of `parseLabelSelector`. */
+/** The inverse of `parseLabelSelector`. No string stands for `nothing`, which prints as the empty one. */
 export function formatSelector(selector: Selector): string {
   return selector.requirements.map(formatRequirement).join(',')
 }
