@@ -24,6 +24,16 @@ export type BalancerRules = (ports: readonly BalancedPort[], isPeriodic: boolean
 
 const network = { family: 'IPv4', clusterCidr: '', unfilteredBridgeCidr: undefined } as const
 
+/**
+ * Moves the host's own flows to source ports below the ephemeral range. A direct connection to the same pod,
+ * as for a published port, could otherwise draw the same port. The kernel would then translate that
+ * connection too, and a firewall's reload, which suspends all translation, would reset it.
+ */
+const sourcePorts: NftChain = {
+  hook: 'type nat hook postrouting priority srcnat',
+  rules: ['iif 0 ct original ip daddr @cluster-ips meta l4proto { tcp, udp } masquerade to :1024-32767'],
+}
+
 /** The table `ip <name>` exists only while there is a port. */
 export function createBalancerRules(
   { crypto, log }: Pick<Platform, 'crypto' | 'log'>,
@@ -41,7 +51,7 @@ export function createBalancerRules(
       [...chains]
         .filter(([id]) => id !== 'nat-postrouting' && id !== 'filter-input')
         .map(([id, chain]) => [id, withoutNodePorts(chain)]),
-    )
+    ).set('source-ports', sourcePorts)
     if (isPeriodic) await table.verify()
     await (ports.length === 0 ? table.remove() : table.apply({ ...rest, chains: kept }))
     await flows.clean(services, isPeriodic)

@@ -10,6 +10,7 @@ import { virtualServices } from './rules.ts'
 import { FlowCleaner } from './stale-flows.ts'
 import { clientIp, nodeIp, podCidr, TestNode } from './testing/namespaces.ts'
 import { serviceOf, sliceOf } from './testing/objects.ts'
+import { createBalancerRules } from './balancer-rules.ts'
 
 const node = new TestNode(createNodeProcesses())
 const kernel = createKernelRules(createNodeProcesses(), { namespace: node.nodeNamespace })
@@ -287,3 +288,26 @@ void t.test('a rootless proxy applies more rules than fit in one netlink message
   const { stdout } = await run({ command: 'nft', args: ['list', 'ruleset'], timeoutMs: 30_000 })
   t.equal(stdout.match(/dnat to/g)?.length, numbers.length)
 })
+
+void t.test(
+  "a direct connection needs no translation after one through the host's load balancer",
+  async (t) => {
+    const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
+    const write = createBalancerRules(platform, kernel, 'balancers')
+    const [address, pod] = ['10.96.0.77', node.podIp(1)]
+    const targets = [{ ip: pod, port: 8080 }]
+    const port = { id: 'web', address, protocol: 'udp', port: 80, affinitySeconds: undefined } as const
+    t.teardown(() => write([], false))
+    // The host has the address of the bridge on its route to the load balancers.
+    await node.sh('node', `conntrack -F && ip route add ${address} dev br0`)
+    await write([{ ...port, targets, serving: targets, sourceRanges: [] }], false)
+    for (const [ip, toPort] of Object.entries({ [address]: 80, [pod]: 8080 })) {
+      const send = `const s = dgram.createSocket('udp4').bind(40000); s.send('x', ${toPort}, '${ip}', () => s.close())`
+      await node.sh('node', `'${process.execPath}' -e "${send}"`)
+    }
+    const replyPort = async (ip: string) =>
+      Number(/.* dport=(\d+)/.exec(await node.sh('node', `conntrack -L -p udp -d ${ip}`))?.[1])
+    t.equal(await replyPort(pod), 40_000)
+    t.ok((await replyPort(address)) < 32_768)
+  },
+)
