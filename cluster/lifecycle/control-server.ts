@@ -5,8 +5,8 @@
  *     GET  /status                      → ClusterStatus
  *     POST /act   {action, target}      → Acted
  *     POST /act-on-all   a list of them → Acted[]
- *     POST /begin   UntimedFault[]      → FaultChange[], with the ids for /end
- *     POST /end   {ids}                 → FaultChange[]
+ *     POST /begin   UntimedFault[]      → WireChange[], with the ids for /end
+ *     POST /end   {ids}                 → WireChange[]
  *     POST /partition   GroupNames      → Acted
  *     POST /impair   Impairment         → ActiveImpairment
  *     POST /clear {ids?}                → how many frames, syncs and timers they have hit; also /mend
@@ -29,6 +29,7 @@ import { refusalOf } from '../supervisor/control-guard.ts'
 import { act, actOnAll, partition } from '../supervisor/fault-commands.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { json, parseAct, parseFaults, parseGroups, readJson } from '../supervisor/control-requests.ts'
+import { encodeChange } from '../supervisor/wire-fault.ts'
 
 interface ControlOptions {
   readonly network: Network
@@ -86,13 +87,15 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
       const targets = acts.map(({ target }) => target)
       return json(200, await actOnAll(options.supervisor, parseAct(acts[0] ?? {}).action, targets))
     }
-    case 'POST /begin':
-      return json(
-        200,
-        await scheduledIn(options.supervisor.faults).begin(parseFaults(await readJson(request))),
-      )
-    case 'POST /end':
-      return json(200, await options.supervisor.faults.endByIds(parseIds(await readJson(request)) ?? []))
+    case 'POST /begin': {
+      const begun = await scheduledIn(options.supervisor.faults).begin(parseFaults(await readJson(request)))
+      const changes = begun.map((one) => one && encodeChange(one))
+      return json(200, changes)
+    }
+    case 'POST /end': {
+      const ended = await options.supervisor.faults.endByIds(parseIds(await readJson(request)) ?? [])
+      return json(200, ended.map(encodeChange))
+    }
     case 'POST /partition':
       return json(200, await partition(options.supervisor, parseGroups(await readJson(request))))
     case 'POST /impair':

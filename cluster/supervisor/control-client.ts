@@ -19,6 +19,7 @@ import type { ClusterStatus } from './cluster-status.ts'
 import { type ControlFile, readControlFile } from '../state/directory/control-file.ts'
 import type { Acted } from './fault-commands.ts'
 import type { Action } from '../../lib/faults/actions.ts'
+import { decodeChange, type WireChange } from './wire-fault.ts'
 
 type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network'>
 
@@ -90,8 +91,9 @@ export function connectControl(
         'act-on-all',
         targets.map((target) => ({ action, target })),
       ),
-    begin: (faults) => call('POST', 'begin', faults),
-    end: (ids) => call('POST', 'end', { ids }),
+    begin: async (faults) =>
+      (await call<(WireChange | null)[]>('POST', 'begin', faults)).map((one) => one && decodeChange(one)),
+    end: async (ids) => (await call<WireChange[]>('POST', 'end', { ids })).map(decodeChange),
     partition: (groups) => call<Acted>('POST', 'partition', groups),
     impair: (impairment) => call<ActiveImpairment>('POST', 'impair', impairment),
     clear: (ids) => call<number>('POST', 'mend', { ids }),

@@ -4,7 +4,7 @@ import { CliError } from '../../lib/component/cli-error.ts'
 import { createNodeCrypto } from '../../lib/platform/node/crypto.ts'
 import { silentLog } from '../../lib/platform/log.ts'
 import { silentMetrics } from '../../lib/platform/metrics.ts'
-import { type ByteSource, type Network, NetworkError } from '../../lib/platform/network.ts'
+import { type ByteSource, type HttpHandler, type Network, NetworkError } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
@@ -16,6 +16,11 @@ import { runOperation } from '../operations/runner.ts'
 import { newEntry } from '../state/directory/journal.ts'
 import { act } from './fault-commands.ts'
 import { Supervisor } from './supervisor.ts'
+import { listenControl } from '../lifecycle/control-server.ts'
+import { connectControl } from './control-client.ts'
+import { parseHeartbeat, Watchdog } from './watchdog.ts'
+import { type ControlFile, writeControlFile } from '../state/directory/control-file.ts'
+import { scheduledIn } from '../../lib/faults/active/injector.ts'
 
 const cluster = planCluster({
   name: 'skedia',
@@ -227,4 +232,64 @@ void t.test('members whose faults end during a recovery start when that recovery
   )
   await t.rejects(recovery, { code: 'E_OPERATION', found: /the disk is full; no data has changed, and/ })
   t.same(phases(), ['running', 'running', 'running'])
+})
+
+const split = { kind: 'split', target: 'm1', with: [], from: ['m2'] } as const
+/** What release 0.8.0 sends for that fault. */
+const releasedSplit = {
+  kind: 'split',
+  groups: [[{ kind: 'process', name: 'm1' }], [{ kind: 'process', name: 'm2' }]],
+  isScheduled: true,
+  id: 1,
+  number: 1,
+}
+
+void t.test('the control port spells a partition as 0.8.0 does, and its client translates that', async (t) => {
+  const { supervisor } = await running(healthy)
+  const { platform } = supervisor
+  const sent: unknown[] = []
+  let handler: HttpHandler
+  const network = trusted<Network>({
+    listenHttp: async (options: { handler: HttpHandler }) => {
+      handler = options.handler
+      return { address: { port: 1 } }
+    },
+    httpClient: () => ({
+      request: async ({ url, method, headers, body }: Record<'url' | 'method' | 'body', string> & { headers: object }) => {
+        const { host, pathname } = new URL(url)
+        const request = { method, url: pathname, headers: { ...headers, host }, body: bodyOf(body) }
+        const response = await handler.request(trusted(request))
+        const text = trusted<string>(response.body)
+        sent.push(JSON.parse(text)[0].fault)
+        return { ...response, body: bodyOf(text) }
+      },
+    }),
+  })
+  await listenControl(trusted({ ...platform, network, token: 't', supervisor, managed: { cluster } }))
+  const { pid, startTicks } = trusted<ControlFile>(platform.processes.find(supervisor.views()[0]?.pid ?? 0))
+  writeControlFile(platform.files, clusterPaths('/c').control, { pid, startTicks, port: 1, token: 't' })
+  const control = connectControl({ ...platform, network }, { cluster, dir: '/c' })
+  const partition = { ...releasedSplit, kind: 'partition' }
+  t.same((await control?.begin([split]))?.[0]?.fault, partition)
+  t.same((await control?.end([1]))?.[0]?.fault, partition)
+  t.same(sent, [releasedSplit, releasedSplit])
+})
+
+void t.test('a heartbeat spells a partition as 0.8.0 does, and a watchdog translates that', async (t) => {
+  const { supervisor } = await running(healthy)
+  await scheduledIn(supervisor.faults).begin([split])
+  const faults = supervisor.faults.list()
+  const lines: string[] = []
+  const child = { exited: new Promise(() => {}), send: (line: string) => lines.push(line) }
+  const platform = { ...supervisor.platform, processes: { spawn: async () => child } }
+  const watchdog = new Watchdog(trusted({ platform, shell: { env: {} }, dir: '/c' }), {
+    state: () => ({ faults, views: [], epochMs: 0, kubeletEnv: undefined }),
+    onChange: () => {},
+  })
+  await watchdog.start()
+  watchdog.inform()
+  const [line = ''] = lines
+  t.same(JSON.parse(line).faults, [releasedSplit])
+  t.same(parseHeartbeat(line).faults, faults)
+  t.same(parseHeartbeat('{"views":[]}').faults, [], 'release 0.7.0 sends no faults')
 })

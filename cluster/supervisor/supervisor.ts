@@ -6,13 +6,7 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { Problem } from '../../lib/component/problem.ts'
 import { type ActiveFault, processesUnder } from '../../lib/faults/active/active-fault.ts'
 import { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
-import {
-  describeActive,
-  fromPredecessor,
-  isOfProcess,
-  nameOf,
-  remedyFor,
-} from '../../lib/faults/active/commands.ts'
+import { describeActive, isOfProcess, nameOf, remedyFor } from '../../lib/faults/active/commands.ts'
 import { isMember } from '../../lib/faults/active/fault-target.ts'
 import { assert, messageOf } from '../../lib/platform/assert.ts'
 import type { Timer } from '../../lib/platform/clock.ts'
@@ -206,7 +200,7 @@ export class Supervisor {
       await this.#processes
         .get(view.name)
         ?.adopt({ ...view, startedMs: view.startedMs && view.startedMs + shiftMs }, children.get(view.name))
-    await this.#syncFaults(state.faults?.map(fromPredecessor) ?? [])
+    await this.#syncFaults(state.faults)
   }
 
   /** Stops one process gracefully. A leader transfers leadership first. Faults of the machine stay. */

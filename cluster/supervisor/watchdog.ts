@@ -20,20 +20,25 @@ import { Journal } from '../state/directory/journal.ts'
 import { type ControlFile, readControlFile } from '../state/directory/control-file.ts'
 import { watchdogName } from '../host/orphans.ts'
 import { type ProcessView, SupervisedProcess } from '../host/supervised-process.ts'
+import { decodeFault, encodeFault, type WireFault } from './wire-fault.ts'
 
 /** What a successor needs in order to continue. */
 export interface SupervisorState {
-  /** Absent up to release 0.7.0. */
-  readonly faults?: readonly ActiveFault[]
+  readonly faults: readonly ActiveFault[]
   readonly views: readonly ProcessView[]
   /** The wall time at which the views' monotonic clock was zero. */
   readonly epochMs: number
   readonly kubeletEnv: Readonly<Record<string, string>> | undefined
 }
 
-/** One heartbeat. */
 export interface Predecessor extends SupervisorState {
   readonly control: ControlFile
+}
+
+/** One line of the watchdog's input. */
+interface Heartbeat extends Omit<Predecessor, 'faults'> {
+  /** Absent up to release 0.7.0. */
+  readonly faults?: readonly WireFault[]
 }
 
 export interface WatchdogOptions {
@@ -88,7 +93,9 @@ export class Watchdog {
 
   /** Sends the supervisor's state at once, if the watchdog runs. */
   inform(): void {
-    this.#process.send(`${JSON.stringify({ ...this.#state(), control: this.#control })}\n`)
+    const state = this.#state()
+    const heartbeat = { ...state, faults: state.faults.map(encodeFault), control: this.#control }
+    this.#process.send(`${JSON.stringify(heartbeat)}\n`)
   }
 
   close(): Promise<void> {
@@ -112,8 +119,8 @@ export class Watchdog {
  */
 export async function awaitSupervisorExit(options: WatchdogOptions): Promise<Predecessor | undefined> {
   const { platform, shell, dir } = options
-  let heartbeat = 'null'
-  const parsed = () => trusted<Predecessor | null>(JSON.parse(heartbeat))
+  let heartbeat: string | undefined
+  const parsed = () => (heartbeat === undefined ? undefined : parseHeartbeat(heartbeat))
   let cancel = (): void => {}
   await new Promise<void>((resolve) =>
     watchParent(resolve, (line) => {
@@ -133,7 +140,12 @@ export async function awaitSupervisorExit(options: WatchdogOptions): Promise<Pre
     readControlFile(platform, path) === undefined &&
     !shell.env['SKEDIA_SERVICE'] &&
     !new Journal(platform, dir).entries().some(({ intent }) => intent.kind === 'upgrade')
-  return isVacant ? (predecessor ?? undefined) : undefined
+  return isVacant ? predecessor : undefined
+}
+
+export function parseHeartbeat(line: string): Predecessor {
+  const { faults = [], ...rest } = trusted<Heartbeat>(JSON.parse(line))
+  return { ...rest, faults: faults.map(decodeFault) }
 }
 
 /**

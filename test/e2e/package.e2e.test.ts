@@ -76,6 +76,7 @@ t.test('the programs that were written for earlier releases compile and pass', a
   await t.resolves(run(process.execPath, 'release-0.3.0.mjs', cluster.name), '0.3.0')
   await t.resolves(run(process.execPath, 'release-0.4.0.mjs', cluster.name), '0.4.0')
   await t.resolves(run(process.execPath, 'release-0.7.0.mjs'), '0.5.0 to 0.7.0')
+  await t.resolves(run(process.execPath, 'release-0.8.0.mjs'), '0.8.0')
   await t.resolves(run(process.execPath, 'release-0.1.0.mjs', cluster.name, 'down'), '0.1.0')
 })
 

@@ -5,7 +5,7 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { targetedSchedules } from '../arbitraries.ts'
 import type { UntimedFault } from '../fault.ts'
 import { ActiveFaults } from './active-faults.ts'
-import { act, describeActive, fromPredecessor, nameOf, remedyFor } from './commands.ts'
+import { act, describeActive, nameOf, remedyFor } from './commands.ts'
 import { scheduledIn } from './injector.ts'
 import { type WantedState, wantedState } from './wanted-state.ts'
 
@@ -107,11 +107,11 @@ t.test('a successor completes a power cut, once', async (t) => {
   t.same(successor.struck, ['power-cut'])
 })
 
-t.test('a successor adopts a partition in the spelling of 0.8.0', async (t) => {
+t.test('a successor adopts a partition with its number', async (t) => {
   const { faults } = setUp()
   const groups = [[{ kind: 'process', name: 'm1' }], [{ kind: 'rest', name: 'rest' }]]
-  const handedOver = JSON.stringify([{ kind: 'split', groups, id: 3, number: 2 }])
-  await faults.sync(JSON.parse(handedOver).map(fromPredecessor))
+  const handedOver = JSON.stringify([{ kind: 'partition', groups, id: 3, number: 2 }])
+  await faults.sync(JSON.parse(handedOver))
   t.same(faults.list().map(describeActive), ['partition/2 separates m1 | rest'])
   t.equal(faults.wanted().cutLinks.length, 4)
   await act(faults, 'heal', ['partition/2'])

@@ -140,11 +140,6 @@ export function kindOfRow({ kind }: FaultRow): KindOf<'real-pods'> {
   return kind === 'cut' ? 'isolate' : kind
 }
 
-/** A supervisor of release 0.8.0 hands a partition to its successor under the kind `split`. */
-export function fromPredecessor(fault: ActiveFault): ActiveFault {
-  return 'groups' in fault ? { ...fault, kind: 'partition' } : fault
-}
-
 /** Such as `n2 has no power`, or `partition/1 separates m1 | rest`. */
 export function describeRow(row: FaultRow): string {
   const groups = row.groups?.map((group) => group.join(', ')).join(' | ')
