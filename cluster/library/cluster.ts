@@ -77,7 +77,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
       await attached().suspendInvariants(() => resetCluster(base, snapshot))
     },
     status: async () => open().status(),
-    connect: async (options) => (await attached().connect(options)).handle,
+    connect: async (options) => attached().connect(options),
     runController: async (name, program, options) => attached().runController(name, program, options),
     invariant: async (name, check) => attached().addInvariant(name, check),
     leader,

@@ -41,8 +41,8 @@ export interface MonitorParts {
   readonly controller: ManagedController
   readonly observer: Pick<
     StateObserver,
-    'objects' | 'state' | 'revision' | 'checkedRevision' | 'failure' | 'onChange'
-  >
+    'objects' | 'state' | 'revision' | 'checkedRevision' | 'failure'
+  > & { on(event: 'change', listener: (change: Change) => void): unknown }
   readonly normalizer: Normalizer
   readonly clock: Pick<Clock, 'wallMs'>
   readonly podRules?: DefaultAnnotations
@@ -103,35 +103,35 @@ export class Monitor {
   constructor(parts: MonitorParts) {
     const { proxy, controller, observer } = parts
     this.#parts = parts
-    observer.onChange = (change) => {
+    observer.on('change', (change) => {
       parts.onChange(change)
       this.#onChange(change)
-    }
-    proxy.onRequest = (request) => this.#onRequest(request)
-    proxy.onWrite = (write, sent) => {
+    })
+    proxy.on('request', (request) => this.#onRequest(request))
+    proxy.on('write', (write, sent) => {
       if (write.resource === 'leases') this.#leaseUid = write.uid
       if (isBookkeeping(write.resource)) return
       this.step.writes.push(write)
       requestWrites.set(sent.request, { ...write, ...sent })
       for (const uid of write.deletedUids) this.#deleteRequests.add(uid)
       this.#snapshot = undefined
-    }
-    proxy.watches.onEvent = (resource, object) => {
+    })
+    proxy.watches.on('change', (resource, object) => {
       const { resourceVersion } = object.metadata
       if (!isBookkeeping(resource) && !isLock(object))
         this.step.events.push({ resource, key: keyOf(object), resourceVersion })
-    }
-    controller.onOutput = (line) => {
+    })
+    controller.on('output', (line) => {
       this.note('output', line)
       parts.onOutput(line)
-    }
-    controller.onExit = (reason) => void this.step.exits.push(reason)
-    controller.onStart = () => {
+    })
+    controller.on('exit', (reason) => void this.step.exits.push(reason))
+    controller.on('start', () => {
       this.isConnected = false
       this.#seenRequests.clear()
       this.note('output', startLine)
       this.markActive()
-    }
+    })
   }
 
   beginStep(name: string): void {

@@ -6,8 +6,9 @@ import { defined } from '../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
+import type { Backend } from '../../cluster/library/backend.ts'
 import { type OpenConnection, openConnection } from '../../cluster/library/clients/connection.ts'
-import { ManagedController } from '../../cluster/library/clients/managed-controller.ts'
+import { type Launcher, ManagedController } from '../../cluster/library/clients/managed-controller.ts'
 import { StateObserver } from '../../cluster/library/clients/state-observer.ts'
 import { openSnapshot, type Snapshot } from '../../cluster/library/snapshot.ts'
 import { openCluster } from '../../cluster/library/start-cluster.ts'
@@ -122,9 +123,10 @@ export class Runner {
         observer.addInvariant(name, invariant)
       const connection = await openConnection(backend, config)
       cleanups.push(connection.close)
-      const controller = new ManagedController(backend.platform, connection, config.controller)
+      const { controller, standIn } = sandbox
+        ? this.#sandboxed(backend, connection, { sandbox, observer, pod })
+        : { controller: new ManagedController(backend.platform, connection, config.controller) }
       cleanups.push(() => controller.stop())
-      const standIn = sandbox && this.#place(controller, connection, { sandbox, observer, pod })
       const ports = project?.webhookPorts.map((port) => sandbox?.hostPortOf(port) ?? port) ?? []
       const realClocks = config.cluster.isolation === 'sim' ? [] : [createNodeClock()]
       const parts: MonitorParts = {
@@ -165,17 +167,18 @@ export class Runner {
     return () => this.#config.signal?.removeEventListener('abort', keep)
   }
 
-  /** Makes the controller start in the sandbox, and as the Deployment's container if there is one. */
-  #place(
-    controller: ManagedController,
-    { gateway, token = '' }: OpenConnection,
+  /** A controller that starts in the sandbox, and as the Deployment's container if there is one. */
+  #sandboxed(
+    { platform }: Backend,
+    connection: OpenConnection,
     {
       sandbox,
       observer,
       pod,
     }: Pick<StandInParts, 'sandbox' | 'observer'> & Partial<Pick<StandInParts, 'pod'>>,
-  ): StandIn | undefined {
-    const { project } = this.#config
+  ): { readonly controller: ManagedController; readonly standIn?: StandIn | undefined } {
+    const { project, controller: program } = this.#config
+    const { gateway, token = '' } = connection
     const { kubeconfig, certificateAuthority } = defined(gateway, 'the gateway')
     const parts = {
       sandbox,
@@ -184,11 +187,12 @@ export class Runner {
       credentials: { token, certificateAuthority },
     }
     const standIn = project && pod && new StandIn({ ...parts, project, pod })
+    const launchOf: Launcher = (command) => standIn?.launch(command) ?? sandbox.launch({ command })
+    const controller = new ManagedController(platform, connection, program, launchOf)
     sandbox.attach(kubeconfig, (target) =>
       controller.log(unreachableText(target, observer.state.list('Service'))),
     )
-    controller.launchOf = (command) => standIn?.launch(command) ?? sandbox.launch({ command })
-    return standIn
+    return { controller, standIn }
   }
 }
 

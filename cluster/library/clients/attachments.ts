@@ -12,6 +12,7 @@ import { StateObserver } from './state-observer.ts'
 import type {
   ArmedFault,
   ClientFaults,
+  Connection,
   ConnectOptions,
   Controller,
   ControllerProgram,
@@ -59,19 +60,25 @@ export class Attachments {
     }
   }
 
-  async connect(options: ConnectOptions = {}): Promise<OpenConnection> {
+  async connect(options?: ConnectOptions): Promise<Connection> {
+    const connection = await this.#open(options)
+    return handleOf(connection, { faults: this.#faultsOf(connection) })
+  }
+
+  async #open(options: ConnectOptions = {}): Promise<OpenConnection> {
     warnOfUnknownOptions('a connection', options, ['serviceAccount'])
     const connection = await openConnection(this.#backend, options)
-    const { handle, proxy } = connection
-    const faults: ClientFaults = {
+    this.#connections.push(connection)
+    return connection
+  }
+
+  #faultsOf({ proxy }: OpenConnection): ClientFaults {
+    return {
       ...proxy.faults,
       loseResponse: (write) => this.#expectHit('loseResponse', write, proxy.faults.loseResponse(write)),
       conflict: (write) => this.#expectHit('conflict', write, proxy.faults.conflict(write)),
       staleCache: (version) => this.#expectHit('staleCache', version, proxy.faults.staleCache(version)),
     }
-    Object.assign(handle, { faults })
-    this.#connections.push(connection)
-    return connection
   }
 
   async runController(
@@ -81,16 +88,15 @@ export class Attachments {
   ): Promise<Controller> {
     if (name === 'leader' || (await this.#status()).some((process) => process.name === name))
       throw new Error(`cannot run controller ${name}: the name is already in use`)
-    const connection = await this.connect(options)
+    const connection = await this.#open(options)
     const controller = new ManagedController(this.#backend.platform, connection, program)
     await controller.start()
     this.#controllers.set(name, controller)
-    const { handle, proxy } = connection
     const faults: Controller['faults'] = {
-      ...handle.faults,
-      crashAfter: (write) => this.#expectHit('crashAfter', write, proxy.arm('crash', write)),
+      ...this.#faultsOf(connection),
+      crashAfter: (write) => this.#expectHit('crashAfter', write, connection.proxy.arm('crash', write)),
     }
-    return Object.assign(handle, { faults, output: controller.output })
+    return handleOf(connection, { faults, output: controller.output })
   }
 
   async addInvariant(name: string, invariant: Invariant): Promise<void> {
@@ -179,5 +185,17 @@ export class Attachments {
     for (const connection of this.#connections) await connection.close()
     await this.#backend.close()
     if (!this.#isFailureReported) this.throwIfViolated()
+  }
+}
+
+/** What the user gets. The path is a getter, because a cluster in virtual time has no kubeconfig. */
+function handleOf<Own>(connection: OpenConnection, own: Own): Omit<Connection, 'faults'> & Own {
+  return {
+    client: connection.client,
+    requests: connection.proxy.requests,
+    get kubeconfigPath() {
+      return connection.kubeconfigPath()
+    },
+    ...own,
   }
 }

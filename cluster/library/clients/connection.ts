@@ -13,13 +13,15 @@ import type { Connection, ConnectOptions } from './types.ts'
 const server = 'https://apiserver.invalid'
 
 export interface OpenConnection {
-  readonly handle: Connection
+  readonly client: Connection['client']
   readonly proxy: FaultProxy
   readonly send: Send
   /** Absent in `sim`. */
   readonly gateway: Gateway | undefined
   /** The ServiceAccount's token. */
   readonly token: string | undefined
+  /** @throws Error with the reason, if the backend has no gateways */
+  kubeconfigPath(): string
   close(): Promise<void>
 }
 
@@ -36,21 +38,19 @@ export async function openConnection(
   }
   const gateway = await backend.openGateway?.(send, account?.namespace)
   const client = clientOver(backend.platform, send)
-  const handle: Connection = {
+  return {
     client: publicClient(backend.adopt(client)),
-    get kubeconfigPath() {
-      // A backend without gateways throws here, with the reason.
-      return (gateway ?? backend).kubeconfigPath()
+    proxy,
+    send,
+    gateway,
+    token: account?.token,
+    kubeconfigPath: () => (gateway ?? backend).kubeconfigPath(),
+    close: async () => {
+      client.close()
+      proxy.watches.disconnect()
+      await gateway?.close()
     },
-    faults: proxy.faults,
-    requests: proxy.requests,
   }
-  const close = async (): Promise<void> => {
-    client.close()
-    proxy.watches.disconnect()
-    await gateway?.close()
-  }
-  return { handle, proxy, send, gateway, token: account?.token, close }
 }
 
 export function clientOver(platform: ClientPlatform, send: Send): ApiClient {

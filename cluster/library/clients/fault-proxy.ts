@@ -5,6 +5,7 @@
  * Every fault is something that Kubernetes can do. A conflict, for example, is not a forged response: the
  * object really changes, so a controller that relies on the resulting watch event is not reported.
  */
+import { EventEmitter } from 'node:events'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import { timeout } from '../../../lib/api/meta/status.ts'
 import { parseRequestInfo, type RequestInfo } from '../../../apiserver/pipeline/request-info.ts'
@@ -87,13 +88,14 @@ export function acceptsStaleData(verb: string, query: URLSearchParams): boolean 
   return verb === 'watch' && query.get('sendInitialEvents') === 'true' && !Number(version)
 }
 
-export class FaultProxy {
+export class FaultProxy extends EventEmitter<{
+  request: [request: ClientRequest]
+  write: [write: Write, sent: SentWrite]
+  /** An injected crash. The client must have stopped when its listener returns. */
+  crash: []
+}> {
   readonly requests: RequestRecord[] = []
   readonly watches = new WatchRelay()
-  onRequest: (request: ClientRequest) => void = () => {}
-  onWrite: (write: Write, sent: SentWrite) => void = () => {}
-  /** Called for an injected crash. The client must have stopped when this function returns. */
-  onCrash: () => void = () => {}
   readonly faults: ClientFaults = {
     loseResponse: (write) => this.arm('lose', write),
     conflict: (write) => this.arm('conflict', write),
@@ -116,6 +118,7 @@ export class FaultProxy {
   #writtenRevision = 0
 
   constructor(clock: Clock, send: Send) {
+    super()
     this.#clock = clock
     this.#send = send
     this.#startMs = clock.monotonicMs()
@@ -173,7 +176,7 @@ export class FaultProxy {
     if (/^(configmaps|endpoints)$/.test(resource) && Buffer.from(call.body ?? '').includes(lockAnnotation))
       record.isLock = true
     if (this.requests.push(record) > requestsMax) this.requests.splice(0, requestsMax / 2)
-    this.onRequest(record)
+    this.emit('request', record)
     this.#inFlight += 1
     try {
       const isWrite =
@@ -252,7 +255,7 @@ export class FaultProxy {
       return withBody(response, bytes)
     }
     const deletedUids = verb.startsWith('delete') ? uidsIn(body) : []
-    this.onWrite(
+    this.emit('write',
       {
         verb,
         resource,
@@ -282,7 +285,7 @@ export class FaultProxy {
     const isCrash = due.some(({ kind }) => kind === 'crash')
     record.status = isCrash ? 0 : 504
     record.fault = isCrash ? 'applied, then the controller was killed' : 'applied, but the response was lost'
-    if (isCrash) this.onCrash()
+    if (isCrash) this.emit('crash')
     return true
   }
 

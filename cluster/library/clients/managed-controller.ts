@@ -1,4 +1,5 @@
 /** Keeps a user's controller running as the kubelet would: it restarts after a crash until it is stopped. */
+import { EventEmitter } from 'node:events'
 import type { ClientPlatform } from '../../../lib/client/index.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import type { Timer } from '../../../lib/platform/clock.ts'
@@ -9,22 +10,22 @@ import type { ControllerProgram } from './types.ts'
 const outputLinesMax = 2000
 const restartDelayMs = { afterKill: 20, afterExit: 200 }
 
-export class ManagedController {
+/** Decides how a command is started. */
+export type Launcher = (command: readonly string[]) => Launch
+
+export class ManagedController extends EventEmitter<{
+  output: [line: string]
+  start: []
+  /** The controller has exited by itself. */
+  exit: [reason: string]
+}> {
   readonly output: string[] = []
-  onOutput: (line: string) => void = () => {}
-  onStart: () => void = () => {}
-  /** Called when the controller exits by itself. */
-  onExit: (reason: string) => void = () => {}
-  /** Decides how a command is started. */
-  launchOf = (command: readonly string[]): Launch => ({
-    command,
-    kubeconfigPath: this.#connection.handle.kubeconfigPath,
-  })
   /** How long the controller stays down after an injected crash. By default it restarts at once. */
   downtimeMs: number | undefined
   readonly #platform: ClientPlatform
   readonly #connection: OpenConnection
   readonly #program: ControllerProgram
+  readonly #launchOf: Launcher
   /** The latest launch. Each launch waits for the previous program to exit. */
   #launched: Promise<RunningProgram | undefined> = Promise.resolve(undefined)
   #running: RunningProgram | undefined
@@ -32,13 +33,15 @@ export class ManagedController {
   /** Advances with every kill, which cancels the launches requested before it. */
   #epoch = 0
 
-  constructor(platform: ClientPlatform, connection: OpenConnection, program: ControllerProgram) {
+  constructor(platform: ClientPlatform, connection: OpenConnection, program: ControllerProgram, launchOf: Launcher = (command) => ({ command, kubeconfigPath: connection.kubeconfigPath() })) {
+    super()
     if (typeof program !== 'function' && !(Array.isArray(program) && program.length > 0))
       throw new TypeError("a controller must be a function or a command line such as ['./bin/manager']")
     this.#platform = platform
     this.#connection = connection
     this.#program = program
-    connection.proxy.onCrash = () => this.restart(this.downtimeMs)
+    this.#launchOf = launchOf
+    connection.proxy.on('crash', () => this.restart(this.downtimeMs))
   }
 
   get isRunning(): boolean {
@@ -87,18 +90,18 @@ export class ManagedController {
   async #launch(epoch: number): Promise<RunningProgram> {
     const { send } = this.#connection
     const log = (line: string): void => this.log(line)
-    this.onStart()
+    this.emit('start')
     const running =
       typeof this.#program === 'function'
         ? startFunction(this.#program, { platform: this.#platform, send, log })
-        : await startCommand(this.launchOf(this.#program), log)
+        : await startCommand(this.#launchOf(this.#program), log)
     if (epoch === this.#epoch) this.#running = running
     else running.kill()
     void running.exited.then((reason = 'exited with code 0') => {
       if (this.#running !== running) return
       log(`[the controller ${reason}]`)
       this.restart(restartDelayMs.afterExit)
-      this.onExit(reason)
+      this.emit('exit', reason)
     })
     return running
   }
@@ -106,6 +109,6 @@ export class ManagedController {
   /** Adds a line to the controller's output. */
   log(line: string): void {
     if (this.output.push(line) > outputLinesMax) this.output.splice(0, outputLinesMax / 2)
-    this.onOutput(line)
+    this.emit('output', line)
   }
 }

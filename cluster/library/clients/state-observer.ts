@@ -2,6 +2,7 @@
  * Mirrors all objects of a cluster and checks invariants after every write. It watches the store, because
  * API watches have no order across resources and would show states that never existed.
  */
+import { EventEmitter } from 'node:events'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import { type ApiObject, keyOf } from '../../../lib/client/index.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
@@ -28,8 +29,7 @@ export class InvariantViolation extends Error {
   }
 }
 
-export class StateObserver {
-  onChange: (change: Change) => void = () => {}
+export class StateObserver extends EventEmitter<{ change: [change: Change] }> {
   /** The first violation, or the error that ended the watch. */
   failure: Error | undefined
   /** The revision of the last change that was checked. After a violation, that change caused it. */
@@ -53,6 +53,7 @@ export class StateObserver {
   }
 
   constructor(store: StoreClient) {
+    super()
     this.#store = store
   }
 
@@ -90,7 +91,7 @@ export class StateObserver {
       for (const { type, kv } of batch.events) {
         const change = this.#apply(type, kv)
         if (change === undefined) continue
-        this.onChange(change)
+        this.emit('change', change)
         if (!this.failure) this.checkedRevision = change.revision
         this.#check(`after ${change.object.kind} ${keyOf(change.object)} was ${change.type}`)
       }

@@ -1,4 +1,5 @@
 /** Relays one client's watch streams, and can delay or expire them. Events are never reordered. */
+import { EventEmitter } from 'node:events'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import { expired } from '../../../lib/api/meta/status.ts'
 import type { ApiObject } from '../../../lib/client/index.ts'
@@ -22,9 +23,10 @@ interface Stream {
   hasEnded: boolean
 }
 
-export class WatchRelay {
-  /** Called for every change that arrives from the apiserver, even if it is held back. */
-  onEvent: (resource: string, object: ApiObject) => void = () => {}
+export class WatchRelay extends EventEmitter<{
+  /** A change has arrived from the apiserver, although it may be held back. */
+  change: [resource: string, object: ApiObject]
+}> {
   /** The newest resourceVersion that has arrived. */
   revision = 0
   /** By resource, the resourceVersion up to which the client has been sent its changes. */
@@ -108,7 +110,7 @@ export class WatchRelay {
     this.revision = Math.max(this.revision, stream.lastRevision || 0)
     const delay = this.#delays.get(stream.resource)
     if (delay) delay.hasFired = true
-    this.onEvent(stream.resource, object)
+    this.emit('change', stream.resource, object)
   }
 
   #flush(stream: Stream): void {

@@ -30,8 +30,7 @@ export async function runTogether(
     manifests: [...namespaces, ...config.manifests],
   })
   const whole = new StateObserver(backend.store())
-  const views = new Map<unknown, MonitorParts['observer']>()
-  whole.onChange = (change) => views.get(change.object.metadata.namespace)?.onChange(change)
+  whole.setMaxListeners(tenants.length)
   const run = async ({ namespace, plan, ...own }: Tenant): Promise<TrialResult> => {
     const observer: MonitorParts['observer'] = {
       get objects() {
@@ -42,9 +41,11 @@ export async function runTogether(
       },
       state: whole.state,
       failure: undefined,
-      onChange: () => {},
+      on: (event, listener) =>
+        whole.on(event, (change) => {
+          if (change.object.metadata.namespace === namespace) listener(change)
+        }),
     }
-    views.set(namespace, observer)
     const connection = await openConnection(backend, {})
     const controller = new ManagedController(backend.platform, connection, own.controller)
     const parts: MonitorParts = {
