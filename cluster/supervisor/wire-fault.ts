@@ -1,13 +1,15 @@
 /**
- * An active fault in the responses of `/begin` and `/end`, and in the watchdog's heartbeat. The other side may
- * be release 0.8.0, so a partition has the kind `split` there.
+ * An active fault in the responses of `/begin` and `/end`, and in the watchdog's heartbeat. The other side
+ * may be release 0.8.0, so a partition has the kind `split` there.
  */
 import type { ActiveFault } from '../../lib/faults/active/active-fault.ts'
 import type { FaultChange } from '../../lib/faults/active/active-faults.ts'
 
 type Partition = Extract<ActiveFault, { kind: 'partition' }>
 
-export type WireFault = Exclude<ActiveFault, Partition> | (Omit<Partition, 'kind'> & { readonly kind: 'split' })
+export type WireFault =
+  | Exclude<ActiveFault, Partition>
+  | (Omit<Partition, 'kind'> & { readonly kind: 'split' })
 
 export type WireChange = Omit<FaultChange, 'fault'> & { readonly fault: WireFault }
 

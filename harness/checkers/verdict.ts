@@ -1,6 +1,20 @@
 /** The result of a check. `unknown` is a third result and never counts as success. */
 
-export interface Violation {
+/** What a checker knows besides its message, for a report to highlight. */
+export interface ViolationDetails {
+  /** The stack of the error, if a task has thrown one. */
+  readonly stack?: string
+  /** The indexes of the Raft entries that the message names, in its order. */
+  readonly entries?: readonly number[]
+  /** The revision of the change that broke an invariant. */
+  readonly revision?: number
+  /** The component that had work left when a wait for convergence timed out. */
+  readonly component?: string | undefined
+}
+
+export type Violate = (checker: string, message: string, details?: ViolationDetails) => void
+
+export interface Violation extends ViolationDetails {
   /** The checker that found the violation. */
   readonly checker: string
   readonly message: string
@@ -8,8 +22,6 @@ export interface Violation {
   readonly atMs: number
   /** The ids of the operations that contradict each other or the log. */
   readonly operations: readonly number[]
-  /** The stack of the error, if a task has thrown one. */
-  readonly stack?: string
   /** From the search for a linearization: the ids with which the longest valid order ends. */
   readonly order?: readonly number[]
   /** If an application's replicas have diverged: by replica, the ids of the writes that only others have. */

@@ -17,7 +17,13 @@ import { seededRandom, uuid } from '../../lib/platform/random.ts'
 import { untilAborted } from '../../lib/platform/async/signals.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { checkLinearizable } from '../checkers/linearizable.ts'
-import { mergeVerdicts, verdictOf, type Violation } from '../checkers/verdict.ts'
+import {
+  mergeVerdicts,
+  verdictOf,
+  type Violate,
+  type Violation,
+  type ViolationDetails,
+} from '../checkers/verdict.ts'
 import type { Operation } from '../history/history.ts'
 import type { RequestCounts, Run } from '../checkers/run.ts'
 import type { Injection } from '../../lib/faults/fault.ts'
@@ -77,7 +83,7 @@ class ApiCheck {
     const prefix = `skedia-check-${uuid(platform.random).slice(0, 8)}-`
     const witness = new StoreWitness(clock, subject.store)
     const { objects } = witness
-    const violate = (checker: string, message: string): void => this.#violate(checker, message)
+    const violate: Violate = (...violation) => this.#violate(...violation)
     this.#platform = platform
     this.#subject = subject
     this.#plan = plan
@@ -272,9 +278,15 @@ class ApiCheck {
     }
   }
 
-  #violate(checker: string, message: string): void {
+  #violate(checker: string, message: string, details?: ViolationDetails): void {
     if (this.#violations.length < violationsMax)
-      this.#violations.push({ checker, message, atMs: this.#platform.clock.monotonicMs(), operations: [] })
+      this.#violations.push({
+        ...details,
+        checker,
+        message,
+        atMs: this.#platform.clock.monotonicMs(),
+        operations: [],
+      })
   }
 
   #counting(backend: ApiBackend): ApiBackend {

@@ -85,7 +85,7 @@ export function isResourceOf(kind: string, resource: string): boolean {
  * The suspect write is the subject's change in the instant of the violation.
  */
 export function objectsOf(
-  { message, atMs }: Pick<Violation, 'message' | 'atMs'>,
+  { message, atMs, revision }: Pick<Violation, 'message' | 'atMs' | 'revision'>,
   changes: readonly Change[],
 ): Pick<Finding, 'objects' | 'revision'> {
   const words = message.split(/[^\w.-]+/)
@@ -98,11 +98,10 @@ export function objectsOf(
     return words.some((word) => word === kind || (word !== 'namespaces' && isResourceOf(kind, word)))
   })
   const named = [...subjects, ...mentioned.filter((object) => partsOf(object).kind !== 'Namespace')]
-  const stated = Number(/^at revision (\d+)/.exec(message)?.[1])
   return {
     objects: involvedObjects(changes, named),
     revision:
-      stated ||
+      revision ??
       changes.findLast((change) => change.atMs === atMs && subjects.includes(change.process))?.revision,
   }
 }

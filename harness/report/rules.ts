@@ -6,9 +6,8 @@ export function titleOf(checker: string): string {
   return checker === 'linearizable' ? 'not linearizable' : checker
 }
 
-/** A wait for convergence names the component that has work left, whose rule says more. */
-export function ruleOf(checker: string, message: string): string | undefined {
-  const component = / for convergence: ([\w-]+): /.exec(message)?.[1] ?? checker
+/** The rule of a component that has work left says more than that of the wait for it. */
+export function ruleOf(checker: string, component: string = checker): string | undefined {
   return invariants[component]?.rule ?? rules.get(checker)
 }
 

@@ -11,6 +11,7 @@ import { RunDirectoryError, readRun, writeRun } from './run-directory.ts'
 import { verdictText } from './run-text.ts'
 import { stepsText } from './run-trace.ts'
 import { staleRun } from './stale-run.fixture.ts'
+import { verdictOf } from '../checkers/verdict.ts'
 
 const files = createNodeFiles()
 const registers = (value: unknown) =>
@@ -88,4 +89,23 @@ t.test('a refusal names the line and the field, or the limit', async (t) => {
   )
   truncateSync(path, 513 * 2 ** 20)
   t.throws(() => readRun(files, directory), /larger than 512 MiB/)
+})
+
+t.test('only a violation that 0.8.0 saved gets its details from its message', async (t) => {
+  const messages = [
+    'm1 may read at entry 4, but 7 was committed before the request',
+    'at revision 12, Pod default/web is bound twice',
+    'waited 600 s for convergence: job-controller: default/a has not finished',
+  ]
+  const violations = messages.map((message) => ({ checker: 'any', message, atMs: 1, operations: [] }))
+  const run = { ...runOfHistory(registers(null), {}), verdict: verdictOf(violations) }
+  const directory = writeRun(files, t.testdir(), 'run', run)
+  t.strictSame(readRun(files, directory).verdict.violations, violations)
+  const { hasDetails: _, ...earlier } = JSON.parse(files.readText(`${directory}/run.json`))
+  files.write(`${directory}/run.json`, JSON.stringify(earlier))
+  t.match(readRun(files, directory).verdict.violations, [
+    { entries: [4, 7] },
+    { revision: 12 },
+    { component: 'job-controller' },
+  ])
 })

@@ -18,6 +18,7 @@ import { reportPage } from './report-page.ts'
 import { operationShape, runShape, type Shape, traceShape, watchShape } from './run-shape.ts'
 import { verdictText } from './run-text.ts'
 import { stepsText } from './run-trace.ts'
+import type { Violation } from '../checkers/verdict.ts'
 
 const format = 1
 /** Node cannot hold a much longer string, so no release has written a larger file. */
@@ -47,7 +48,7 @@ export function writeRun(files: Files, runsDir: string, name: string, whole: Run
   )
   files.write(
     `${directory}/run.json`,
-    `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`,
+    `${JSON.stringify({ format, hasDetails: true, counts, ...run, history }, undefined, 1)}\n`,
   )
   files.write(`${directory}/report.html`, reportPage(whole, `skedia replay ${quoted(directory)}`))
   files.symlink(name, `${runsDir}/latest`)
@@ -72,6 +73,7 @@ export function readRun(files: Files, directory: string): Run {
     })
   const {
     format: found,
+    hasDetails,
     counts,
     ...run
   } = {
@@ -101,10 +103,27 @@ export function readRun(files: Files, directory: string): Run {
   const shown = files.exists(`${directory}/trace.json`)
     ? parse('trace.json', read('trace.json'), traceShape)
     : {}
-  const whole: Run = { ...shown, ...run, history: { ...run.history, operations, watches } }
+  const verdict = hasDetails
+    ? run.verdict
+    : { ...run.verdict, violations: run.verdict.violations.map(withDetails) }
+  const whole: Run = { ...shown, ...run, verdict, history: { ...run.history, operations, watches } }
   // The other fields are only shown, so they are intact enough if they can be printed.
   blaming('run.json or trace.json is damaged', () => [verdictText(whole), stepsText(whole, 'conflicting')])
   return whole
+}
+
+/** Up to release 0.8.0, a saved violation has its details only in its message. */
+function withDetails(violation: Violation): Violation {
+  const { message } = violation
+  const entries = message.match(/(?<=\b(entry|index) )\d+|\d+(?= was committed)/g)?.map(Number)
+  const revision = Number(/^at revision (\d+)/.exec(message)?.[1])
+  const component = / for convergence: ([\w-]+): /.exec(message)?.[1]
+  return {
+    ...violation,
+    ...(entries && { entries }),
+    ...(revision > 0 && { revision }),
+    ...(component && { component }),
+  }
 }
 
 /** Reports any error of `work` as damage at `place`. */

@@ -136,11 +136,9 @@ function sidesOf(
 }
 
 function findingOf(
-  { atMs, checker, message, stack, operations, lacking }: Violation,
+  { atMs, checker, message, stack, operations, lacking, component, entries = [] }: Violation,
   calls: readonly Call[],
 ): Finding {
-  // A saved violation has its log entries only in its message: `entry 7`, `index 7` or `7 was committed`.
-  const entries = message.match(/(?<=\b(entry|index) )\d+|\d+(?= was committed)/g) ?? []
   // A task's error names no operation. The likely causes are those without an outcome, and the last one.
   const own = checker === 'client' ? [...calls.keys()].filter((id) => calls[id]?.client === 'task') : []
   const suspects = own.filter((id) => calls[id]?.outcome !== 'ok' || id === own.at(-1)).slice(-5)
@@ -148,12 +146,12 @@ function findingOf(
     atMs,
     title: titleOf(checker),
     message,
-    rule: ruleOf(checker, message),
+    rule: ruleOf(checker, component),
     stack,
     lacking,
     ...(checker === 'lost-writes'
       ? { calls: [], lost: operations.slice(0, -1) }
       : { calls: [...operations, ...suspects] }),
-    entries: entries.map(Number),
+    entries,
   }
 }

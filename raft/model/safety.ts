@@ -50,8 +50,11 @@ interface Leadership {
   commitIndex: number
 }
 
+/** `entries` are the indexes that the message names. */
+type Violate = (checker: string, message: string, details?: { readonly entries: readonly number[] }) => void
+
 export class RaftSafety {
-  readonly #violate: (checker: string, message: string) => void
+  readonly #violate: Violate
   readonly #disks = new Map<MemberId, Disk>()
   readonly #leaders = new Map<number, Leadership>()
   /** By term and index: a digest of the entry and of its predecessor's term. */
@@ -62,7 +65,7 @@ export class RaftSafety {
   readonly #grants = new Map<string, MemberId>()
   readonly #committed: number[] = [0]
 
-  constructor(violate: (checker: string, message: string) => void) {
+  constructor(violate: Violate) {
     this.#violate = violate
   }
 
@@ -83,6 +86,7 @@ export class RaftSafety {
       this.#violate(
         'state machine safety',
         `${step.name} has applied entry ${appliedIndex}; its disk has term ${disk.log[appliedIndex] ?? 'none'} there, and the committed term is ${this.#committed[appliedIndex] ?? 'none'}`,
+        { entries: [appliedIndex] },
       )
     }
     for (const message of step.sent) this.#checkMessage(step.name, disk, message)
@@ -99,6 +103,7 @@ export class RaftSafety {
       this.#violate(
         'commit rule',
         `${name} counts entry ${index} as stored by ${id}, whose disk does not hold it`,
+        { entries: [index] },
       )
   }
 
@@ -168,6 +173,7 @@ export class RaftSafety {
         this.#violate(
           'log matching',
           `entry ${index}/${term} of ${name}, or the one before it, differs from another copy`,
+          { entries: [index] },
         )
       this.#entries.set(term, ofTerm.set(index, digest))
     }
@@ -178,6 +184,7 @@ export class RaftSafety {
       this.#violate(
         'durability',
         `${name} had made its state durable up to entry ${disk.checkpointIndex}, and is back at ${checkpointIndex}`,
+        { entries: [disk.checkpointIndex] },
       )
     disk.checkpointIndex = checkpointIndex
     if (disk.log[checkpointIndex] === this.#committed[checkpointIndex]) return
@@ -219,6 +226,7 @@ export class RaftSafety {
         this.#violate(
           'leader completeness',
           `${name} leads term ${term} without entry ${commitIndex}, which term ${earlier} has committed`,
+          { entries: [commitIndex] },
         )
     }
     this.#leaders.set(term, { name, inherited: [...disk.log], commitIndex: 0 })
@@ -233,6 +241,7 @@ export class RaftSafety {
       this.#violate(
         'commit rule',
         `${name} considers entry ${commitIndex} committed; leaders have committed up to ${this.commitIndex}`,
+        { entries: [commitIndex] },
       )
       return
     }
@@ -241,16 +250,19 @@ export class RaftSafety {
       this.#violate(
         'commit rule',
         `${name} committed entry ${commitIndex} of an earlier term than ${term} by counting`,
+        { entries: [commitIndex] },
       )
     else if (!isQuorum(confState, isStored) && !isQuorum(after.confState, isStored))
       this.#violate(
         'commit rule',
         `${name} committed entry ${commitIndex}/${term}, which no quorum has on disk`,
+        { entries: [commitIndex] },
       )
     if (this.#termAtLeader(term, this.commitIndex) !== this.#committed.at(-1))
       this.#violate(
         'state machine safety',
         `${name} committed a different entry at index ${this.commitIndex} than was committed before`,
+        { entries: [this.commitIndex] },
       )
     while (this.commitIndex < commitIndex)
       this.#committed.push(this.#termAtLeader(term, this.commitIndex + 1))
@@ -265,6 +277,7 @@ export class RaftSafety {
         this.#violate(
           'durability',
           `${name} acknowledged entry ${message.matchIndex} in term ${term}, which its disk does not hold`,
+          { entries: [message.matchIndex] },
         )
     } else if (message.type === 'vote' && !message.isPre) {
       this.#campaigns.set(`${from}/${term}`, message)

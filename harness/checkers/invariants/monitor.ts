@@ -7,6 +7,7 @@ import { apiRules } from './api-rules.ts'
 import { invariants } from './catalog.ts'
 import { type Problem, type Rule, unless, View } from './invariant.ts'
 import { type Decision, isIrreversible, isIrreversibleCall } from './irreversible.ts'
+import type { Violate } from '../verdict.ts'
 
 export interface MonitorOptions {
   readonly objects: ObjectLog
@@ -17,7 +18,7 @@ export interface MonitorOptions {
   readonly horizonMs: () => number
   /** The decision that a write belongs to. */
   readonly decisionOf?: (write: Write) => Decision | undefined
-  readonly violate: (checker: string, message: string) => void
+  readonly violate: Violate
 }
 
 /** The author of the writes of controllers that have no ServiceAccount. */
@@ -77,7 +78,7 @@ export function monitorInvariants(options: MonitorOptions): (write: Write) => vo
     const judge = (checker: string, rules: readonly Rule[], view: View): void => {
       for (const { kind, check } of rules) {
         const problem = kind && kind.storagePath !== change.kind.storagePath ? undefined : check(change, view)
-        if (problem) violate(checker, `${subject} ${problem}`)
+        if (problem) violate(checker, `${subject} ${problem}`, { revision: change.revision })
       }
     }
     const lagging = viewSince(0)

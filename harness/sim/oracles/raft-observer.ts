@@ -3,6 +3,7 @@ import type { MemberSample } from '../../checkers/run.ts'
 import type { Simulation } from '../run/simulation.ts'
 import { type MemberState, RaftSafety, type Step } from '../../../raft/model/safety.ts'
 import { Refinement } from './refinement.ts'
+import type { Violate } from '../../checkers/verdict.ts'
 
 const sampleEveryEntries = 20
 
@@ -13,7 +14,7 @@ export class RaftObserver {
   readonly #refinement: Refinement
 
   constructor(simulation: Simulation) {
-    const violate = (checker: string, message: string): void => simulation.violate(checker, message)
+    const violate: Violate = (...violation) => simulation.violate(...violation)
     this.#simulation = simulation
     this.safety = new RaftSafety(violate)
     this.#refinement = new Refinement(violate)

@@ -7,18 +7,19 @@ import type { KeyValue } from '../../../store/client/index.ts'
 import type { StoreMember } from '../../../store/index.ts'
 import { encodeMetadata } from '../../../store/machine/metadata.ts'
 import { isTombstone, toKeyValue } from '../../../store/mvcc/record.ts'
+import type { Violate } from '../../checkers/verdict.ts'
 
 /** For a deletion, `kv` has only key and `modRevision`. */
 type ChangeListener = (kv: KeyValue, isDeleted: boolean) => void
 
 export class Replicas {
-  readonly #violate: (checker: string, message: string) => void
+  readonly #violate: Violate
   /** By applied index. */
   readonly #digests = new Map<number, { readonly name: string; readonly digest: number }>()
   readonly #listeners: ChangeListener[] = []
   #revision = 1
 
-  constructor(violate: (checker: string, message: string) => void) {
+  constructor(violate: Violate) {
     this.#violate = violate
   }
 
@@ -38,6 +39,7 @@ export class Replicas {
       this.#violate(
         'members agree',
         `after entry ${state.index}, the state of ${name} differs from what ${known.name} had there`,
+        { entries: [state.index] },
       )
     const { confState } = raft.standing
     if (
@@ -48,6 +50,7 @@ export class Replicas {
       this.#violate(
         'members agree',
         `after entry ${state.index}, the Raft configuration of ${name} differs from its applied membership`,
+        { entries: [state.index] },
       )
     while (this.#listeners.length > 0 && this.#revision < revision) {
       this.#revision += 1

@@ -18,6 +18,7 @@ import type { UserContext } from '../../workloads/user.ts'
 import { Users } from '../../workloads/users.ts'
 import type { Problem, Simulation } from './simulation.ts'
 import { WriteTracker } from './write-tracker.ts'
+import type { Violate } from '../../checkers/verdict.ts'
 
 /** A controller that has missed both the creation and the deletion of a pod waits five minutes for it. */
 const convergeWithinMs = 400_000
@@ -52,7 +53,7 @@ export class Playback {
 
   constructor(simulation: Simulation, options: PlaybackOptions) {
     const platform = simulation.outside
-    const violate = (checker: string, message: string): void => simulation.violate(checker, message)
+    const violate: Violate = (...violation) => simulation.violate(...violation)
     const check: UserContext['check'] = (checker, subject, find) => {
       const problem = find()
       if (problem !== undefined) violate(checker, `${subject} ${problem}`)
@@ -116,14 +117,16 @@ export class Playback {
   /** Resolves when no user and no component has anything left to do, and `findMore` finds nothing. */
   async converge(findMore: () => Problem | Promise<Problem> = () => undefined): Promise<void> {
     const { objects, components } = this.#options
-    await this.#simulation.eventually('convergence', convergeWithinMs, () => {
-      if (this.#phase !== 'done') return `the users are still ${this.#phase}`
-      return (
-        this.#users.findProblem() ??
-        findWork(objects, components, this.#simulation.outside.clock.wallMs()) ??
-        findMore()
-      )
-    })
+    const workOf = (names: readonly string[]) =>
+      findWork(objects, names, this.#simulation.outside.clock.wallMs())
+    const ofUsers = () =>
+      this.#phase === 'done' ? this.#users.findProblem() : `the users are still ${this.#phase}`
+    await this.#simulation.eventually(
+      'convergence',
+      convergeWithinMs,
+      () => ofUsers() ?? workOf(components) ?? findMore(),
+      () => (ofUsers() ? {} : { component: components.find((name) => workOf([name])) }),
+    )
   }
 }
 

@@ -7,7 +7,7 @@ import { pick } from '../../../lib/platform/random.ts'
 import { SimWorld } from '../../../lib/platform/sim/index.ts'
 import { overrideTunables } from '../../../lib/platform/instrumentation/tunable.ts'
 import type { TraceEvent } from '../../../lib/trace/events.ts'
-import { verdictOf, type Violation } from '../../checkers/verdict.ts'
+import { verdictOf, type Violation, type ViolationDetails } from '../../checkers/verdict.ts'
 import type { Run } from '../../checkers/run.ts'
 import type { ProcessOrRole, Trigger } from '../../../lib/faults/fault.ts'
 import { missesOf } from '../../../lib/faults/misses.ts'
@@ -48,7 +48,7 @@ export class Simulation {
   trace: Platform['trace']
   readonly #waiting = new Map<Trigger, ((name: string) => void)[]>()
   /** By message. */
-  readonly #sources = new Map<string, Pick<Violation, 'checker' | 'stack'>>()
+  readonly #sources = new Map<string, Pick<Violation, 'checker'> & ViolationDetails>()
   readonly #events = new EventLog()
   readonly #recorder = { isComplete: false, record: (event: object) => this.#events.add(trusted(event)) }
 
@@ -170,8 +170,8 @@ export class Simulation {
   }
 
   /** Ends the run. */
-  violate(checker: string, message: string, stack?: string): void {
-    this.#sources.set(message, { checker, ...(stack && { stack }) })
+  violate(checker: string, message: string, details?: ViolationDetails): void {
+    this.#sources.set(message, { checker, ...details })
     this.world.violate(message)
   }
 
@@ -192,7 +192,10 @@ export class Simulation {
 
   /** A task that fails is a violation. */
   background(name: string, task: Promise<unknown>): void {
-    task.catch((error: unknown) => this.violate(name, messageOf(error), Object(error).stack))
+    task.catch((error: unknown) => {
+      const { stack } = Object(error)
+      this.violate(name, messageOf(error), stack && { stack })
+    })
   }
 
   sleep(delayMs: number): Promise<void> {
@@ -200,10 +203,15 @@ export class Simulation {
   }
 
   /** Waits until `find` neither throws nor returns a problem. Exceeding `withinMs` is a violation. */
-  async eventually(what: string, withinMs: number, find: () => Problem | Promise<Problem>): Promise<void> {
+  async eventually(
+    what: string,
+    withinMs: number,
+    find: () => Problem | Promise<Problem>,
+    details?: () => ViolationDetails,
+  ): Promise<void> {
     let problem: Problem = 'no response'
     const deadline = this.outside.clock.setTimer(withinMs, () =>
-      this.violate('liveness', `waited ${withinMs / 1000} s for ${what}: ${problem}`),
+      this.violate('liveness', `waited ${withinMs / 1000} s for ${what}: ${problem}`, details?.()),
     )
     for (let round = 1; problem !== undefined; round += 1) {
       problem = await Promise.resolve().then(find).catch(messageOf)

@@ -7,13 +7,14 @@ import type { Message } from '../../../../raft/message.ts'
 import type { RawNode } from '../../../../raft/raw-node.ts'
 import { termOf } from '../../../../raft/state.ts'
 import type { MemberId } from '../../../../raft/types.ts'
+import type { ViolationDetails } from '../../../checkers/verdict.ts'
 
 export class Acknowledgements {
-  readonly #violate: (message: string) => void
+  readonly #violate: (message: string, details?: ViolationDetails) => void
   /** For each running member, the end of the longest append of a term that has matched its log. */
   readonly #matched = new Map<MemberId, { readonly term: number; readonly index: number }>()
 
-  constructor(violate: (message: string) => void) {
+  constructor(violate: (message: string, details?: ViolationDetails) => void) {
     this.#violate = violate
   }
 
@@ -38,7 +39,9 @@ export class Acknowledgements {
       this.#violate(`${core.id} counted a message of term ${message.term} in term ${term}`)
     const matched = Math.max(commitIndex, this.#matchedIn(core, message.term))
     if ((message.type === 'append' || message.type === 'heartbeat') && log.commitIndex > matched)
-      this.#violate(`${core.id} committed entry ${log.commitIndex}, but has matched only ${matched}`)
+      this.#violate(`${core.id} committed entry ${log.commitIndex}, but has matched only ${matched}`, {
+        entries: [log.commitIndex],
+      })
   }
 
   checkSent(core: RawNode, messages: readonly Message[]): void {
@@ -46,7 +49,10 @@ export class Acknowledgements {
     const matched = Math.max(log.commitIndex, this.#matchedIn(core, term))
     for (const message of messages)
       if (message.type === 'append-accepted' && message.term === term && message.matchIndex > matched)
-        this.#violate(`${core.id} acknowledged entry ${message.matchIndex}, but has matched only ${matched}`)
+        this.#violate(
+          `${core.id} acknowledged entry ${message.matchIndex}, but has matched only ${matched}`,
+          { entries: [message.matchIndex] },
+        )
   }
 
   #matchedIn({ id }: RawNode, term: number): number {

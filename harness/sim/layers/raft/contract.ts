@@ -49,8 +49,8 @@ export class CoreContract {
     this.#simulation = simulation
     this.#safety = safety
     this.#options = options
-    this.#acknowledgements = new Acknowledgements((message) =>
-      simulation.violate('acknowledgements', message),
+    this.#acknowledgements = new Acknowledgements((message, details) =>
+      simulation.violate('acknowledgements', message, details),
     )
     this.#configurations.set(0, initial)
   }
@@ -218,11 +218,13 @@ export class CoreContract {
           this.#simulation.violate(
             'read index',
             `${core.id} may read at entry ${index}, but ${read.leastIndex} was committed before the request`,
+            { entries: [index, read.leastIndex] },
           )
         else if (!this.#isConfirmed(core, context, appliedIndex))
           this.#simulation.violate(
             'read index',
             `${core.id} may read at entry ${index}, but no majority has responded since the request`,
+            { entries: [index] },
           )
       }
     }
@@ -253,11 +255,13 @@ export class CoreContract {
       this.#simulation.violate(
         'state machine safety',
         `${id} applied entry ${entry.index}/${entry.term}, which is not what the others applied at index ${index}`,
+        { entries: [entry.index, index] },
       )
     if ((confState !== undefined) !== (index === 1 || isChange(entry)))
       this.#simulation.violate(
         'membership',
         `${id} applied entry ${index} with the configuration ${JSON.stringify(confState)}`,
+        { entries: [index] },
       )
     if (!confState) return
     const before = [...this.#configurations.values()].at(-1)
@@ -272,6 +276,7 @@ export class CoreContract {
       this.#simulation.violate(
         'members agree',
         `at entry ${index}, ${id} has the configuration ${JSON.stringify(confState)} instead of ${expected}`,
+        { entries: [index] },
       )
   }
 

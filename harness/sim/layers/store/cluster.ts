@@ -45,7 +45,7 @@ export class StoreCluster {
     this.#settings = settings
     this.#isOperatorCareless = simulation.world.random.fork('flags').int(2) === 0
     this.observer = new RaftObserver(simulation)
-    this.replicas = new Replicas((checker, message) => simulation.violate(checker, message))
+    this.replicas = new Replicas((...violation) => simulation.violate(...violation))
   }
 
   start(): void {

@@ -155,6 +155,7 @@ export class SimMember {
       this.#simulation.violate(
         'durability',
         `${name} removed its WAL up to entry ${this.#wal.releasedIndex}, and its state is durable only up to ${checkpointIndex}`,
+        { entries: [this.#wal.releasedIndex] },
       )
     const { raft, service } = member.inspect
     if (service.replica.isCorrupt || raft.forkedPeers.size > 0)
@@ -224,6 +225,7 @@ export class SimMember {
         this.#simulation.violate(
           'read index',
           `${this.name} may read at entry ${result.index}, but ${commitIndex} was committed before the request`,
+          { entries: [result.index, commitIndex] },
         )
     })
   }
