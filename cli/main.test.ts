@@ -7,6 +7,7 @@ import { catalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
 import { examples } from './examples.ts'
 import { main } from './main.ts'
+import { defined } from '../lib/platform/assert.ts'
 
 void t.test(
   'without a command it lists the commands and exits with 64, and a topic has the rest',
@@ -125,4 +126,13 @@ void t.test('all unknown flags are reported at once', async (t) => {
   const shell = fakeShell({ args: ['scheduler', '--one=1', '--kubeconfig=k', '--two', 'x'] })
   t.equal(await main(shell), 64)
   t.match(shell.err.join(''), "unknown options '--one', '--two'")
+})
+
+void t.test('a suggested command begins as the user began, except in JSON', async (t) => {
+  const [text, json] = [[], ['--json']].map((flags) =>
+    fakeShell({ args: ['stop', ...flags], env: { npm_command: 'exec' } }),
+  )
+  for (const shell of [text, json]) await main(defined(shell, 'a shell'))
+  t.match(text?.err.join(''), /fix +npx skedia down --help\n +npx skedia kill --help\n/)
+  t.equal(JSON.parse(json?.out.join('') ?? '').fix[0].command, 'skedia down --help')
 })

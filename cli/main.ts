@@ -5,8 +5,8 @@
 import { type Command, CommanderError } from 'commander'
 import { CliError, errorObject, exitCodes, formatError } from '../lib/component/cli-error.ts'
 import { forSameCluster, programOf, withProgram } from '../cluster/host/messages/hints.ts'
-import type { Output, Shell } from '../cluster/host/shell.ts'
-import { fullDiskError } from '../cluster/host/messages/full-disk.ts'
+import type { Shell } from '../cluster/host/shell.ts'
+import { fullDiskError, isDiskFull } from '../cluster/host/messages/full-disk.ts'
 import { version } from '../cluster/version.ts'
 import { codeOf, messageOf } from '../lib/platform/assert.ts'
 import { createNodeFiles } from '../lib/platform/node/files.ts'
@@ -16,8 +16,13 @@ import { escapeOutput } from './output/terminal.ts'
 import type { Run, SubcommandEntry } from './subcommand.ts'
 
 /** Runs a command line and returns its exit code. Never throws. */
-export async function main(rawShell: Shell): Promise<number> {
-  const shell = withOutputs(rawShell)
+export async function main(given: Omit<Shell, 'program'>): Promise<number> {
+  const shell: Shell = {
+    ...given,
+    program: programOf(given, createNodeFiles()),
+    stdout: escapeOutput(given.stdout),
+    stderr: escapeOutput(given.stderr),
+  }
   const [name, ...rest] = shell.args
   try {
     if (name === undefined || name === 'help' || name === '--help' || name === '-h') {
@@ -32,21 +37,6 @@ export async function main(rawShell: Shell): Promise<number> {
   } catch (error) {
     return report(shell, error)
   }
-}
-
-/** Suggested commands begin as the user's own did. Data, help and JSON are left as they are. */
-function withOutputs(shell: Shell): Shell {
-  const [name = 'help', ...flags] = shell.args
-  const isData =
-    /^(-|help|logs|completion|kubeconfig)/.test(name) ||
-    flags.some((flag) => /^(-h|--help|(--|-o|--output=)?json)$/.test(flag))
-  const program = programOf(shell, createNodeFiles())
-  const advising = (output: Output): Output => ({
-    ...output,
-    write: (text) => output.write(withProgram(text, program)),
-  })
-  const [stdout, stderr] = [escapeOutput(shell.stdout), escapeOutput(shell.stderr)]
-  return { ...shell, stdout: isData ? stdout : advising(stdout), stderr: advising(stderr) }
 }
 
 /** What people type, and the commands that they mean. */
@@ -127,9 +117,14 @@ function usage(error: unknown, subcommand: string, unknown: readonly string[]): 
 
 function report(shell: Shell, error: unknown): number {
   const { code, message, found, fixes, exitCode } = classify(error, shell.args[0] ?? '')
-  const shown = new CliError({ code, message, found, exitCode, fixes: forSameCluster(fixes, shell.args) })
   const isJson = shell.args.includes('--json')
-  if (isJson) shell.stdout.write(`${JSON.stringify(errorObject(shown))}\n`)
+  const pasteable = forSameCluster(fixes, shell.args).map((fix) =>
+    isJson ? fix : { ...fix, command: withProgram(fix.command, shell.program) },
+  )
+  const shown = new CliError({ code, message, found, exitCode, fixes: pasteable })
+  // The code names the failed work, such as E_BACKUP, and a caller may be able to free space for it.
+  const cause = isDiskFull(error) && { isDiskFull: true }
+  if (isJson) shell.stdout.write(`${JSON.stringify({ ...errorObject(shown), ...cause })}\n`)
   else shell.stderr.write(formatError(shown))
   const copy = shell.env['SKEDIA_ERROR_COPY']
   try {

@@ -21,7 +21,7 @@ export const ls: Subcommand = {
           if (command.opts<{ output: string }>().output === 'json') {
             shell.stdout.write(`${JSON.stringify({ v: 1, clusters: rows }, undefined, 2)}\n`)
           } else if (rows.length === 0) {
-            shell.stdout.write('no clusters; create one with skedia up\n')
+            shell.stdout.write(`no clusters; create one with ${shell.program} up\n`)
           } else {
             const heading = ['name', 'state', 'endpoint', 'members', 'nodes', 'pods', 'directory']
             const cells = rows.map((row) => [

@@ -86,7 +86,7 @@ async function runReplace(
     const cluster = [...others.map((each) => `${each.name}=${each.peerUrls[0]}`), `${name}=${peerUrls[0]}`]
     shell.stdout.write(
       `Member ${added} was added as a learner and will replace ${id}. Start it now:\n\n` +
-        `  skedia store --name ${name} --initial-cluster ${cluster.join(',')} --initial-cluster-state existing …\n`,
+        `  ${shell.program} store --name ${name} --initial-cluster ${cluster.join(',')} --initial-cluster-state existing …\n`,
     )
     return exitCodes.ok
   } catch (error) {

@@ -52,7 +52,7 @@ function runInstall(shell: Shell, flags: InstallFlags): number {
     })
   }
   const steps = [
-    `skedia down${nameFlag(found)}`,
+    `${shell.program} down${nameFlag(found)}`,
     `${systemctlOf(shell)} enable --now ${unit}`,
     ...(shell.uid === 0 ? [] : ['loginctl enable-linger']),
   ]

@@ -36,7 +36,7 @@ export const slowDisk: Subcommand = {
             await control.clear(earlier.map(({ id }) => id))
             for (const member of names)
               await control.impair({ kind: 'slow-disk', member, delayMs: flags.delay })
-            const undo = `skedia heal ${names.join(' ')}${nameFlag(found)}`
+            const undo = `${shell.program} heal ${names.join(' ')}${nameFlag(found)}`
             shell.stdout.write(
               ` ✓ each sync of ${names.join(', ')} takes ${flags.delay} ms longer · end it:  ${undo}\n`,
             )

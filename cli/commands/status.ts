@@ -48,7 +48,7 @@ export const status: Subcommand = {
           shell.stdout.write(
             isJson
               ? `${JSON.stringify({ v: 1, ...current, limitations }, undefined, 2)}\n`
-              : renderStatus(current) + limitations.map((text) => ` ! ${text}\n`).join(''),
+              : renderStatus(current, shell.program) + limitations.map((text) => ` ! ${text}\n`).join(''),
           )
           return current.quorum ? exitCodes.ok : exitCodes.noQuorum
         }),

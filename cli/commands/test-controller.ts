@@ -30,6 +30,7 @@ import { integer } from '../../lib/component/integer-flag.ts'
 import { eraseLine } from '../output/terminal.ts'
 import { fileUrl } from '../output/file-url.ts'
 import type { Subcommand } from '../subcommand.ts'
+import { withProgram } from '../../cluster/host/messages/hints.ts'
 
 interface Flags
   extends Pick<
@@ -173,7 +174,7 @@ async function run(shell: Shell, program: readonly string[], flags: Flags): Prom
     if (finding.steps) saveSteps(scenario, finding.steps)
     const extra = finding.steps ? ['--scenario', scenario, ...implied] : []
     replays.set(finding, replayCommand(shell.args, program, finding, extra))
-    return `\n${findingText(finding)}   replay  ${replay(finding)}\n\n`
+    return `\n${findingText(finding)}   replay  ${withProgram(replay(finding), shell.program)}\n\n`
   }
   const saveReports = (report: ControllerTestReport): string | undefined => {
     if (flags.junit !== undefined) save(flags.junit, junitReport(report, replay))

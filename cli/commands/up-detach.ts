@@ -158,7 +158,7 @@ function pass(shell: Shell, options: DetachOptions, line: string): number | unde
       return undefined
     case 'ready':
     case 'degraded':
-      shell.stdout.write(renderBanner(options.form, event))
+      shell.stdout.write(renderBanner(options.form, event, shell.program))
       // systemd would stop a degraded cluster, although its other machines may still be booting. The unit
       // cannot ignore the exit code, because systemd would then ignore a crash of the supervisor too.
       if (shell.env['SKEDIA_SERVICE']) return exitCodes.ok

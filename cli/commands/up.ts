@@ -391,7 +391,11 @@ function interrupted(): CliError {
 function announce(shell: Shell, running: RunningCluster, form: OutputForm, clientDir: string): number {
   const { missing, timedOut } = running.readiness
   shell.stdout.write(
-    renderBanner(form, { ...readyEvent(running), kubeconfig: clusterPaths(clientDir).kubeconfig }),
+    renderBanner(
+      form,
+      { ...readyEvent(running), kubeconfig: clusterPaths(clientDir).kubeconfig },
+      shell.program,
+    ),
   )
   return missing.length === 0 && !timedOut ? exitCodes.ok : timedOut ? exitCodes.timedOut : exitCodes.failed
 }

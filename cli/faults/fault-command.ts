@@ -125,7 +125,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
     }
     const hit = all.filter(({ changed }) => changed !== false)
     const headline = (detailOf: (one: Acted) => string | false) => headlineOf(hit, done, detailOf)
-    const undo = undoText(action, all, nameFlag(found))
+    const undo = undoText(action, all, shell.program, nameFlag(found))
     const targets = all.length > 1 ? all.map(actedFields) : undefined
     const print = (fields: object, text: string) =>
       shell.stdout.write(
@@ -224,11 +224,11 @@ function headlineOf(
   return [...new Set(all.map(textOf))].map((text) => `${namesWith(text).join(', ')} ${text}`).join('; ')
 }
 
-function undoText(action: FaultAction, all: readonly Acted[], flag: string): string {
+function undoText(action: FaultAction, all: readonly Acted[], program: string, flag: string): string {
   const names = all.filter(({ kind }) => action !== 'kill' || kind !== 'pod').map(({ name }) => name)
   if (names.length === 0) return 'the kubelet applies its restartPolicy\n'
   const verb = all[0]?.kind === 'partition' ? 'end it' : `bring ${names.length > 1 ? 'them' : 'it'} back`
-  return `${verb}:  skedia ${undoActions[action]} ${names.join(' ')}${flag}\n`
+  return `${verb}:  ${program} ${undoActions[action]} ${names.join(' ')}${flag}\n`
 }
 
 async function measure(

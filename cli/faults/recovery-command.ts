@@ -70,7 +70,7 @@ async function recover(
     const kernel = new KernelFaults(platform, found)
     if (action === 'start' || !kernel.isMarked) throw notRunning(found)
     await kernel.clear()
-    const text = ` ✓ undid the faults that a killed supervisor left · start the cluster:  skedia up${nameFlag(found)}\n`
+    const text = ` ✓ undid the faults that a killed supervisor left · start the cluster:  ${shell.program} up${nameFlag(found)}\n`
     return print({ name: 'all', changed: true }, text)
   }
   try {

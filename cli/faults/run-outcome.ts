@@ -41,7 +41,7 @@ export function concludeRun(
     shell.stdout.write(verdictText(run))
     if (directory !== undefined)
       shell.stdout.write(
-        `   report  file://${encodeURI(directory)}/report.html\n   replay  skedia replay ${quoted(directory)}\n`,
+        `   report  file://${encodeURI(directory)}/report.html\n   replay  ${shell.program} replay ${quoted(directory)}\n`,
       )
   }
   return { held: exitCodes.ok, violated: exitCodes.failed, unknown: exitCodes.unknown }[verdict.result]

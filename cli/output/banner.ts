@@ -8,7 +8,7 @@ import {
 } from '../../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
-import { clusterFlag } from '../../cluster/host/messages/hints.ts'
+import { clusterFlag, withProgram } from '../../cluster/host/messages/hints.ts'
 import type { Problem } from '../../lib/component/problem.ts'
 import { membersOf } from '../../cluster/state/store/store-members.ts'
 import type { RunningCluster } from '../../cluster/lifecycle/bring-up.ts'
@@ -87,21 +87,21 @@ export function readyEvent(running: {
 }
 
 /** The banner as text, or the event as one line of JSON. */
-export function renderBanner(form: OutputForm, event: ReadyEvent): string {
-  return form === 'json' ? `${JSON.stringify(event)}\n` : bannerText(form, event)
+export function renderBanner(form: OutputForm, event: ReadyEvent, program: string): string {
+  return form === 'json' ? `${JSON.stringify(event)}\n` : bannerText(form, event, program)
 }
 
-function bannerText(form: OutputForm, event: ReadyEvent): string {
+function bannerText(form: OutputForm, event: ReadyEvent, program: string): string {
   const strong = (text: string) => (form === 'colour' ? paint('bold', text) : text)
   const flag = clusterFlag({ name: event.name, dir: event.kubeconfig.replace(/\/[^/]*$/, '') })
   const missing = event.missing.map((name) =>
     row(
       form === 'colour' ? paint('red', 'Missing') : 'Missing',
-      `${name}: ${event.reasons[name] ?? `skedia logs${isProcessName(name) ? ` ${name}` : ''}${flag}`}`,
+      `${name}: ${event.reasons[name] ?? `${program} logs${isProcessName(name) ? ` ${name}` : ''}${flag}`}`,
     ),
   )
   if (event.role === 'worker')
-    return ['', row('Worker', event.type), ...missing, renderProblems(event.problems)].join('\n')
+    return ['', row('Worker', event.type), ...missing, renderProblems(event.problems, program)].join('\n')
   const lines = [
     '',
     row('Kubernetes', `${event.endpoint}  → ${event.apiservers.join(' ')}`),
@@ -118,7 +118,7 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
       ? [row('', 'the host has no route to their IPs; LoadBalancer ports and NodePorts are on 127.0.0.1')]
       : []),
     ...realContainerSteps(event.runtime, flag).map((step, index) =>
-      row(index === 0 ? 'For real pods' : '', step),
+      row(index === 0 ? 'For real pods' : '', withProgram(step, program)),
     ),
     ...event.limitations.map((limitation) => row('Limitation', limitation)),
     ...(event.etcdServers ? [] : [row('Tolerates', toleranceText(event))]),
@@ -127,9 +127,9 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
       event.type === 'ready' ? 'Ready in' : 'Not ready in',
       strong(`${(event.readyMs / 1000).toFixed(1)} s`),
     ),
-    event.problems.length > 0 ? `\n${renderProblems(event.problems)}` : '',
+    event.problems.length > 0 ? `\n${renderProblems(event.problems, program)}` : '',
     `   ${strong(`export KUBECONFIG=${quoted(event.kubeconfig)}`)}`,
-    `   kubectl get nodes · skedia status${flag} · skedia kill ${suggestedVictim(event)}${flag} · skedia down${flag}`,
+    `   kubectl get nodes · ${program} status${flag} · ${program} kill ${suggestedVictim(event)}${flag} · ${program} down${flag}`,
     '',
     ...Object.entries(event.join ?? {}).map(
       ([role, command]) => `   To add a ${role} machine within 24 hours, run there as root:\n   ${command}\n`,

@@ -3,11 +3,12 @@ import type { Problem } from '../../lib/component/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import type { MachineRow } from '../../cluster/supervisor/machine-status.ts'
 import { formatAge, renderTable } from './table.ts'
+import { withProgram } from '../../cluster/host/messages/hints.ts'
 
 /** Ends with a line break. */
-export function renderStatus(status: ClusterStatus): string {
+export function renderStatus(status: ClusterStatus, program: string = 'skedia'): string {
   return [
-    headline(status),
+    renderProblems(status.problems, program) + headline(status),
     machinesTable(status.machines ?? []),
     membersTable(status.members),
     processesTable(status),
@@ -29,14 +30,16 @@ function headline(status: ClusterStatus): string {
   const more = `${spare(toleratesLosing, 'member')}${machines === undefined ? '' : `, or ${spare(machines, 'machine')}`}`
   const leadership = status.quorum ? `${status.leader} leads term ${term}` : 'no quorum'
   const mark = status.problems.length > 0 ? ' ' : status.quorum ? '✓' : '✗'
-  return `${renderProblems(status.problems)} ${mark} ${status.name}: ${leadership} · ${up} of ${total} members up · can lose ${more}${pods}\n`
+  return ` ${mark} ${status.name}: ${leadership} · ${up} of ${total} members up · can lose ${more}${pods}\n`
 }
 
 /** A fix of several problems appears under the first. */
-export function renderProblems(problems: readonly Problem[]): string {
+export function renderProblems(problems: readonly Problem[], program: string): string {
   const lines = problems.flatMap(({ severity, message, fixes }) => [
     ` ${severity === 'error' ? '✗' : '!'} ${message}\n`,
-    ...fixes.map(({ command, why }) => `   fix     ${command}${why ? `   ${why}` : ''}\n`),
+    ...fixes.map(
+      ({ command, why }) => `   fix     ${withProgram(command, program)}${why ? `   ${why}` : ''}\n`,
+    ),
   ])
   return [...new Set(lines)].join('')
 }

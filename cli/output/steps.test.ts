@@ -52,7 +52,7 @@ void t.test('the banner reports simulated pods and missing processes', async (t)
     kubeconfig: '/d/kubeconfig',
     readyMs: 2100,
   })
-  const text = renderBanner('plain', event)
+  const text = renderBanner('plain', event, 'skedia')
   t.match(text, /SIMULATED by the fake runtime: no container runs \(runc missing\)/)
   t.match(text, /Tolerates +losing 0 of 3 members/)
   t.match(text, /Missing +m2: frame 4 is damaged/)

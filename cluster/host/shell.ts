@@ -27,6 +27,8 @@ export interface Shell {
   readonly platform: string
   /** Absolute path of `bin/skedia.js`, to start more processes. */
   readonly entry: string
+  /** What the user types to run Skedia, such as `npx skedia`. Every suggested command begins with it. */
+  readonly program: string
   /** Absolute path of the clone or package. */
   readonly root: string
   readonly stdout: Output

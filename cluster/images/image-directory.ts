@@ -37,7 +37,7 @@ export async function ensureSampleImages(
   if (platform.files.stat(marker)?.sizeBytes) return undefined
   const busyboxPath = findStaticBusybox(platform.files, shell.env)
   if (busyboxPath === undefined)
-    return 'cannot build skedia.local/web:1 without a static busybox · skedia doctor'
+    return `cannot build skedia.local/web:1 without a static busybox · ${shell.program} doctor`
   const { buildWebImages, openImageStore, webImageNames } = await import('../../kubelet/images/index.ts')
   const config = { directory: images, architecture: ociArchitecture(shell) }
   // Earlier releases accepted a dynamically linked busybox, which cannot run in the image.
@@ -63,11 +63,10 @@ export function loadImageArchive(
   archive: { readonly path: string; readonly name?: string },
 ): Promise<readonly string[]> {
   return loadClusterImages(platform, shell, found, archive).catch((error: unknown) => {
-    const reason = error instanceof CliError ? String(error.found) : messageOf(error)
     throw new CliError({
       code: 'E_IMAGE',
       message: `cannot load images from ${archive.path}`,
-      found: reason.replace(`cannot load ${archive.path}: `, ''),
+      found: error instanceof CliError ? error.found : messageOf(error),
       fixes: isOutOfSpace(error)
         ? fullDiskFixes(found.dir)
         : [{ command: 'skedia image import NAME', why: 'import from docker or podman instead' }],

@@ -1,10 +1,11 @@
 /** Scheduled backups. The schedule follows the time in the newest file's name, so it survives restarts. */
-import { messageOf } from '../../lib/platform/assert.ts'
 import { Backoff } from '../../lib/platform/timeouts/liveness.ts'
 import { pollingClock } from '../../lib/platform/clock.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Problem } from '../../lib/component/problem.ts'
 import { fileTimestamp } from '../state/store/member-data.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { ProcessResult } from '../../lib/platform/processes.ts'
 
 const checkMs = 10_000
 const pauseMaxMs = 10 * 60_000
@@ -31,14 +32,14 @@ export function scheduleBackups(managed: ManagedCluster): void {
           path <= pathAt(clock.wallMs()),
       )
   const run = async (what: string, command: string, args: readonly string[]) => {
-    const { code, stderr } = await processes.run({
+    const result = await processes.run({
       command,
       args,
       timeoutMs: commandTimeoutMs,
       allowFailure: true,
       signal,
     })
-    if (code !== 0) throw new Error(`${what} exited with code ${code} ${stderr.split('\n')[0]}`.trim())
+    if (result.code !== 0) throw new CommandFailed(what, result)
   }
   let awaitingHook: string | undefined
   // A backup costs the store disk space and time, so a failed one is repeated less and less often.
@@ -61,13 +62,12 @@ export function scheduleBackups(managed: ManagedCluster): void {
         if (`${directory}/${name}`.startsWith(prefix) && /\.tar\.\d+\.part(\.\w+)?$/.test(name))
           files.remove(`${directory}/${name}`)
       // In a child process, because the supervisor's event loop carries API traffic.
-      await run('skedia backup', shell.nodePath, [shell.entry, 'backup', path, '--dir', dir]).catch(
+      await run('skedia backup', shell.nodePath, [shell.entry, 'backup', path, '--dir', dir, '--json']).catch(
         (error: unknown) => {
           failure = { error, untilMs: clock.monotonicMs() + backoff.nextMs() }
           // The new backup would have replaced the oldest one, whose space it may need.
           const kept = Math.max(1, schedule.keep - 1)
-          // The command has one exit code for all failures, but prints the system's code.
-          if (/[ (](ENOSPC|EDQUOT)\b/.test(messageOf(error)))
+          if (error instanceof CommandFailed && error.isDiskFull)
             for (const old of existing().slice(0, -kept)) files.remove(old)
           throw error
         },
@@ -86,4 +86,19 @@ export function scheduleBackups(managed: ManagedCluster): void {
     backUpIfDue,
     pollingClock(clock, schedule.everyMs / 100),
   )
+}
+
+/** With `--json`, a failed `skedia` prints its error as an object. A hook, or a crash, writes to stderr. */
+class CommandFailed extends Error {
+  readonly isDiskFull: boolean
+
+  constructor(what: string, { code, stdout, stderr }: ProcessResult) {
+    const line = stdout.split('\n').find((one) => one.startsWith('{"v":1,"type":"error"')) ?? '{}'
+    const { message, found, isDiskFull } = trusted<{ message?: string; found?: string; isDiskFull?: true }>(
+      JSON.parse(line),
+    )
+    const reason = message === undefined ? stderr : [message, found ?? []].flat().join(': ')
+    super(`${what} exited with code ${code} ${reason.split('\n')[0]}`.trim())
+    this.isDiskFull = isDiskFull === true
+  }
 }

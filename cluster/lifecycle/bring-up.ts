@@ -180,6 +180,7 @@ export function supervisorOf(
     dir,
     nodePath: shell.nodePath,
     entry: shell.entry,
+    program: shell.program,
     faultToken: platform.files.readText(`${clusterPaths(dir).run}/fault-token`),
     env: { ...childEnvironment(shell), SKEDIA_ADOPTABLE: options.hasWatchdog ? dir : '' },
     kubeletEnv,

@@ -152,7 +152,7 @@ function outcomeOf(managed: ManagedCluster, change: Change): string {
     case 'machine remove':
       return `removed machine ${change.machine.address}, and revoked its kubeconfig and other client certificates`
     case 'reset':
-      return `reset the cluster to ${change.path}${change.origin ? `, ${change.origin}` : ''} · undo it:  skedia reset ${quoted(change.undoPath ?? 'FILE')}${nameFlag(managed)}`
+      return `reset the cluster to ${change.path}${change.origin ? `, ${change.origin}` : ''} · undo it:  ${managed.shell.program} reset ${quoted(change.undoPath ?? 'FILE')}${nameFlag(managed)}`
     case 'rotation':
       return `replaced ${change.subjects.filter((one) => one !== 'machines' || managed.cluster.machine).join(', ')}${change.subjects.includes('ca') ? `; ${paths.kubeconfig} is new, and copies of the old one are invalid` : ''}`
     case 'address change':

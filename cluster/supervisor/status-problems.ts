@@ -177,24 +177,22 @@ function alarmProblems(one: Observation): readonly Problem[] {
 
 function controlPlaneProblems(observations: readonly Observation[]): readonly Problem[] {
   const roles = [
-    ['apiserver', 'no-apiserver', 'no apiserver is ready'],
-    [
-      'controller-manager',
-      'no-controller-leader',
-      'no controller-manager is the leader, so nothing is reconciled',
-    ],
-    ['scheduler', 'no-scheduler-leader', 'no scheduler is the leader, so new pods stay Pending'],
+    ['apiserver', 'no-apiserver', 'is ready', ''],
+    ['controller-manager', 'no-controller-leader', 'is the leader', ', so nothing is reconciled'],
+    ['scheduler', 'no-scheduler-leader', 'is the leader', ', so new pods stay Pending'],
   ] as const
-  return roles.flatMap(([kind, code, message]) => {
+  return roles.flatMap(([kind, code, state, effect]) => {
     const replicas = observations.filter(({ view }) => view.kind === kind)
     const stuck = replicas.find((one) => one.health?.leading && !isWorking(one))
     const first = stuck ?? replicas.find(isHeldDown) ?? replicas[0]
     const isServed =
       replicas.some((one) => isWorking(one) && (kind === 'apiserver' || one.health?.leading)) ||
       replicas.some(isSlow)
-    const cause = stuck ? `the leading ${kind} ${stuck.view.name} ${stateOf(stuck).text}` : '$&'
+    const cause = stuck
+      ? `the leading ${kind} ${stuck.view.name} ${stateOf(stuck).text}`
+      : `no ${kind} ${state}`
     return first && !isServed
-      ? { code, severity: 'error', message: message.replace(/^[^,]+/, cause), fixes: [stateOf(first).fix] }
+      ? { code, severity: 'error', message: cause + effect, fixes: [stateOf(first).fix] }
       : []
   })
 }

@@ -19,7 +19,7 @@ import { Supervisor } from './supervisor.ts'
 import { listenControl } from '../lifecycle/control-server.ts'
 import { connectControl } from './control-client.ts'
 import { parseHeartbeat, Watchdog } from './watchdog.ts'
-import { type ControlFile, writeControlFile } from '../state/directory/control-file.ts'
+import { writeControlFile } from '../state/directory/control-file.ts'
 import { scheduledIn } from '../../lib/faults/active/injector.ts'
 
 const cluster = planCluster({
@@ -127,6 +127,7 @@ async function running(responses: Replies) {
     dir: '/c',
     nodePath: '/node',
     entry: '/skedia.js',
+    program: 'skedia',
     faultToken: 'secret',
     env: {},
     onNote: () => {},
@@ -244,36 +245,45 @@ const releasedSplit = {
   number: 1,
 }
 
-void t.test('the control port spells a partition as 0.8.0 does, and its client translates that', async (t) => {
-  const { supervisor } = await running(healthy)
-  const { platform } = supervisor
-  const sent: unknown[] = []
-  let handler: HttpHandler
-  const network = trusted<Network>({
-    listenHttp: async (options: { handler: HttpHandler }) => {
-      handler = options.handler
-      return { address: { port: 1 } }
-    },
-    httpClient: () => ({
-      request: async ({ url, method, headers, body }: Record<'url' | 'method' | 'body', string> & { headers: object }) => {
-        const { host, pathname } = new URL(url)
-        const request = { method, url: pathname, headers: { ...headers, host }, body: bodyOf(body) }
-        const response = await handler.request(trusted(request))
-        const text = trusted<string>(response.body)
-        sent.push(JSON.parse(text)[0].fault)
-        return { ...response, body: bodyOf(text) }
+void t.test(
+  'the control port spells a partition as 0.8.0 does, and its client translates that',
+  async (t) => {
+    const { supervisor } = await running(healthy)
+    const { platform } = supervisor
+    const sent: unknown[] = []
+    let handler: HttpHandler
+    const network = trusted<Network>({
+      listenHttp: async (options: { handler: HttpHandler }) => {
+        handler = options.handler
+        return { address: { port: 1 } }
       },
-    }),
-  })
-  await listenControl(trusted({ ...platform, network, token: 't', supervisor, managed: { cluster } }))
-  const { pid, startTicks } = trusted<ControlFile>(platform.processes.find(supervisor.views()[0]?.pid ?? 0))
-  writeControlFile(platform.files, clusterPaths('/c').control, { pid, startTicks, port: 1, token: 't' })
-  const control = connectControl({ ...platform, network }, { cluster, dir: '/c' })
-  const partition = { ...releasedSplit, kind: 'partition' }
-  t.same((await control?.begin([split]))?.[0]?.fault, partition)
-  t.same((await control?.end([1]))?.[0]?.fault, partition)
-  t.same(sent, [releasedSplit, releasedSplit])
-})
+      httpClient: () => ({
+        request: async ({
+          url,
+          method,
+          headers,
+          body,
+        }: Record<'url' | 'method' | 'body', string> & { headers: object }) => {
+          const { host, pathname } = new URL(url)
+          const request = { method, url: pathname, headers: { ...headers, host }, body: bodyOf(body) }
+          const response = await handler.request(trusted(request))
+          const text = trusted<string>(response.body)
+          sent.push(JSON.parse(text)[0].fault)
+          return { ...response, body: bodyOf(text) }
+        },
+      }),
+    })
+    await listenControl(trusted({ ...platform, network, token: 't', supervisor, managed: { cluster } }))
+    const pid = supervisor.views()[0]?.pid ?? 0
+    const startTicks = platform.processes.find(pid)?.startTicks ?? 0
+    writeControlFile(platform.files, clusterPaths('/c').control, { pid, startTicks, port: 1, token: 't' })
+    const control = connectControl({ ...platform, network }, { cluster, dir: '/c' })
+    const partition = { ...releasedSplit, kind: 'partition' }
+    t.same((await control?.begin([split]))?.[0]?.fault, partition)
+    t.same((await control?.end([1]))?.[0]?.fault, partition)
+    t.same(sent, [releasedSplit, releasedSplit])
+  },
+)
 
 void t.test('a heartbeat spells a partition as 0.8.0 does, and a watchdog translates that', async (t) => {
   const { supervisor } = await running(healthy)

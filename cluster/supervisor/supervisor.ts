@@ -49,6 +49,8 @@ export interface SupervisorOptions {
   readonly dir: string
   readonly nodePath: string
   readonly entry: string
+  /** For the commands that its notes suggest. */
+  readonly program: string
   readonly faultToken: string
   /** The environment of the processes. */
   readonly env: Readonly<Record<string, string>>
@@ -426,7 +428,7 @@ export class Supervisor {
     if (this.#process(name).view().failuresInRow > notesInRowMax) return
     const flag = clusterFlag({ name: this.#cluster.name, dir: this.#options.dir })
     this.#options.onNote(
-      `${name} exited (${reason}); restarting in ${restartMs} ms · skedia logs ${name}${flag}`,
+      `${name} exited (${reason}); restarting in ${restartMs} ms · ${this.#options.program} logs ${name}${flag}`,
     )
   }
 }

@@ -39,10 +39,9 @@ const crowding =
 export interface MonitorParts {
   readonly proxy: FaultProxy
   readonly controller: ManagedController
-  readonly observer: Pick<
-    StateObserver,
-    'objects' | 'state' | 'revision' | 'checkedRevision' | 'failure'
-  > & { on(event: 'change', listener: (change: Change) => void): unknown }
+  readonly observer: Pick<StateObserver, 'objects' | 'state' | 'revision' | 'checkedRevision' | 'failure'> & {
+    on(event: 'change', listener: (change: Change) => void): unknown
+  }
   readonly normalizer: Normalizer
   readonly clock: Pick<Clock, 'wallMs'>
   readonly podRules?: DefaultAnnotations

@@ -35,8 +35,7 @@ export async function loadArchive(
   options: LoadOptions,
 ): Promise<readonly Image[]> {
   const { files } = platform
-  if (!files.exists(options.path))
-    throw new ImageError('ErrImagePull', `cannot load ${options.path}: there is no such file`)
+  if (!files.exists(options.path)) throw new ImageError('ErrImagePull', 'there is no such file')
   const directory = store.temporaryPath()
   files.makeDirectory(directory)
   try {
@@ -48,7 +47,7 @@ export async function loadArchive(
   }
   throw new ImageError(
     'ErrImagePull',
-    `cannot load ${options.path}: it holds neither index.json (OCI layout) nor manifest.json (docker save)`,
+    'it holds neither index.json (OCI layout) nor manifest.json (docker save)',
   )
 }
 
@@ -65,7 +64,7 @@ async function open(platform: LoadPlatform, path: string, directory: string): Pr
   if (result.code !== 0)
     throw new ImageError(
       'ErrImagePull',
-      `cannot load ${path}: it is not a tar archive (${result.stderr.trim().split('\n')[0] ?? ''})`,
+      `it is not a tar archive (${result.stderr.trim().split('\n')[0] ?? ''})`,
     )
   return target
 }
@@ -74,14 +73,13 @@ type Loading = readonly [LoadPlatform, ImageStore, string, LoadOptions]
 
 async function loadLayout(...[platform, store, source, options]: Loading): Promise<readonly Image[]> {
   const index = parseManifest(platform.files.readBytes(`${source}/index.json`))
-  if (index.kind !== 'index')
-    throw new ImageError('ErrImagePull', `cannot load ${options.path}: index.json is not an image index`)
+  if (index.kind !== 'index') throw new ImageError('ErrImagePull', 'index.json is not an image index')
   const images: Image[] = []
   for (const entry of index.manifests) {
     // Docker lists an image's attestations and signatures beside it.
     if (entry.annotations['io.containerd.manifest.subject'] !== undefined) continue
     const { manifest, digests } = imageManifest(platform, source, entry, options)
-    const reference = parseReference(options.name ?? nameOf(entry, options))
+    const reference = parseReference(options.name ?? nameOf(entry))
     const config = blob(platform, source, manifest.config.digest)
     const layers = manifest.layers.map(({ digest }) => layerAt(platform, digest, blobPath(source, digest)))
     const loadedDigests = digests.map((digest) => formatReference({ ...reference, digest }))
@@ -91,13 +89,13 @@ async function loadLayout(...[platform, store, source, options]: Loading): Promi
 }
 
 /** `ref.name` may hold a full name or only a tag. A single word is a name unless it looks like a version. */
-function nameOf({ annotations, digest }: Descriptor, { path }: LoadOptions): string {
+function nameOf({ annotations, digest }: Descriptor): string {
   const name = annotations['io.containerd.image.name'] ?? annotations['org.opencontainers.image.ref.name']
   if (name && !/^(latest|v?\d+)([._-][\w.-]*)?$/.test(name)) return name
   const problem = name
     ? `has only the tag ${name}; name it with --tag NAME:${name}`
     : 'has no name; set one with --tag'
-  throw new ImageError('ErrImagePull', `cannot load ${path}: the image ${digest} ${problem}`)
+  throw new ImageError('ErrImagePull', `the image ${digest} ${problem}`)
 }
 
 function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor, options: LoadOptions) {
@@ -106,18 +104,12 @@ function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor
   if (manifest.kind === 'index') {
     const matching = pickPlatform(manifest.manifests, options.architecture)
     if (matching === undefined)
-      throw new ImageError(
-        'ErrImagePull',
-        `cannot load ${options.path}: it has no image for linux/${options.architecture}`,
-      )
+      throw new ImageError('ErrImagePull', `it has no image for linux/${options.architecture}`)
     manifest = parseManifest(blob(platform, source, matching.digest))
     digests.push(matching.digest)
   }
   if (manifest.kind === 'index')
-    throw new ImageError(
-      'ErrImagePull',
-      `cannot load ${options.path}: nested image indexes are not supported`,
-    )
+    throw new ImageError('ErrImagePull', 'nested image indexes are not supported')
   return { manifest, digests }
 }
 
@@ -125,16 +117,13 @@ async function loadDocker(...[platform, store, source, options]: Loading): Promi
   const entries = parseDockerManifest(platform.files.readBytes(`${source}/manifest.json`))
   const existing = (path: string): string => {
     if (kindAt(platform.files, inside(source, path)) === 'file') return inside(source, path)
-    throw new ImageError('ErrImagePull', `cannot load ${options.path}: ${path} is missing`)
+    throw new ImageError('ErrImagePull', `${path} is missing`)
   }
   const images: Image[] = []
   for (const entry of entries) {
     const names = options.name === undefined ? entry.names : [options.name]
     if (names.length === 0)
-      throw new ImageError(
-        'ErrImagePull',
-        `cannot load ${options.path}: an image in it has no name; set one with --tag`,
-      )
+      throw new ImageError('ErrImagePull', 'an image in it has no name; set one with --tag')
     const config = platform.files.readBytes(existing(entry.configPath))
     const layers: LayerArchive[] = []
     for (const archive of entry.layerPaths.map(existing))

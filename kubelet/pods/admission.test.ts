@@ -30,8 +30,7 @@ t.test('requests of the other pods count', async (t) => {
   )
   t.same(rejection, {
     reason: 'OutOfcpu',
-    message:
-      "Pod was rejected: Node didn't have enough resource: cpu, requested: 500, used: 1600, capacity: 2000",
+    message: "Node didn't have enough resource: cpu, requested: 500, used: 1600, capacity: 2000",
   })
 })
 

@@ -46,20 +46,19 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
   if (pod.spec?.nodeName !== nodeName) {
     return {
       reason: 'NodeName',
-      message: `Pod was rejected: it is bound to ${pod.spec?.nodeName}, not to ${nodeName}`,
+      message: `it is bound to ${pod.spec?.nodeName}, not to ${nodeName}`,
     }
   }
   const os = pod.spec.os?.name ?? 'linux'
   if (os !== 'linux')
     return {
       reason: 'PodOSNotSupported',
-      message: `Pod was rejected: it requires ${os}, but this node runs linux`,
+      message: `it requires ${os}, but this node runs linux`,
     }
   if (node !== undefined && !matchesRequiredNodeAffinity(pod, node)) {
     return {
       reason: 'NodeAffinity',
-      message:
-        "Pod was rejected: Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector",
+      message: "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector",
     }
   }
   return (
@@ -95,7 +94,7 @@ function appArmorProblem({ pod, hasAppArmor }: AdmissionInput): Rejection | unde
   if (hasAppArmor || !needsAppArmor) return undefined
   return {
     reason: 'AppArmor',
-    message: 'Pod was rejected: Cannot enforce AppArmor: AppArmor is not enabled on the host',
+    message: 'Cannot enforce AppArmor: AppArmor is not enabled on the host',
   }
 }
 
@@ -120,7 +119,7 @@ export function checkResources({ pod, others, allocatable, node }: AdmissionInpu
 }
 
 function outOfResource(name: string, requested: number, used: number, capacity: number): Rejection {
-  const message = `Pod was rejected: Node didn't have enough resource: ${name}, requested: ${requested}, used: ${used}, capacity: ${capacity}`
+  const message = `Node didn't have enough resource: ${name}, requested: ${requested}, used: ${used}, capacity: ${capacity}`
   return { reason: `OutOf${name}`, message }
 }
 
@@ -130,13 +129,12 @@ function securityContextProblem({
   allowedUnsafeSysctls = [],
 }: AdmissionInput): Rejection | undefined {
   const sysctl = forbiddenSysctl(pod.spec, allowedUnsafeSysctls)
-  if (sysctl !== undefined)
-    return { reason: 'SysctlForbidden', message: `Pod was rejected: forbidden sysctl: ${sysctl}` }
+  if (sysctl !== undefined) return { reason: 'SysctlForbidden', message: `forbidden sysctl: ${sysctl}` }
   const isStrict = pod.spec?.securityContext?.supplementalGroupsPolicy === 'Strict'
   if (!isStrict || node?.status?.features?.supplementalGroupsPolicy !== false) return undefined
   return {
     reason: 'SupplementalGroupsPolicyNotSupported',
-    message: 'Pod was rejected: SupplementalGroupsPolicy=Strict is not supported in this node',
+    message: 'SupplementalGroupsPolicy=Strict is not supported in this node',
   }
 }
 
@@ -166,6 +164,6 @@ function checkHostPorts(pod: Pod, others: readonly Pod[]): Rejection | undefined
   if (conflicting === undefined) return undefined
   return {
     reason: 'NodePorts',
-    message: `Pod was rejected: Predicate NodePorts failed: host port ${conflicting.key} is taken by another pod`,
+    message: `Predicate NodePorts failed: host port ${conflicting.key} is taken by another pod`,
   }
 }

@@ -288,8 +288,9 @@ export class PodManager {
     })
   }
 
-  #reject(pod: Pod, { reason, message }: Rejection): void {
+  #reject(pod: Pod, { reason, message: cause }: Rejection): void {
     const { context } = this.#options
+    const message = `Pod was rejected: ${cause}`
     const startTime = formatTime(context.platform.clock.wallMs())
     const observedGeneration = context.features.gates.PodObservedGenerationTracking
       ? pod.metadata.generation

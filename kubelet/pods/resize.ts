@@ -45,7 +45,7 @@ export function admitResize(
   const node = nodeOf()
   const refused = (reason: ResizePending['reason'], { message }: Rejection) => ({
     pod: kept,
-    pending: { reason, message: message.replace('Pod was rejected: ', '') },
+    pending: { reason, message },
     isResized: false,
   })
   const never = checkResources({ ...node, pod: wanted, others: [] })

@@ -30,9 +30,9 @@ void t.test('the program is one that the shell of the user can find', async (t) 
   t.equal(programWith({ npm_config_user_agent: 'pnpm/9.0.0 npm/?' }), 'pnpm exec skedia')
 })
 
-void t.test('suggestions get the program, and mentions and names do not', async (t) => {
-  const rewritten = withProgram('  fix    skedia down && skedia up · skedia ls', 'npx skedia')
-  t.equal(rewritten, '  fix    npx skedia down && npx skedia up · npx skedia ls')
-  for (const text of [rewritten, '✗ skedia up timed out', '   skedia: m1 leads', '  skedia stopped'])
-    t.equal(withProgram(text, 'npx skedia'), text)
+void t.test('the commands of a line get the program, and their arguments do not', async (t) => {
+  const rewritten = withProgram('skedia down --name skedia --purge && sudo skedia up', 'npx skedia')
+  t.equal(rewritten, 'npx skedia down --name skedia --purge && sudo npx skedia up')
+  for (const command of [rewritten, 'skedia join 192.0.2.1', 'kubectl -n skedia get pods'])
+    t.equal(withProgram(command, 'npx skedia'), command)
 })

@@ -10,12 +10,6 @@ const clusterCommands = new Set(
   ),
 )
 
-const otherCommands = new Set(
-  '--help apiserver completion controller-manager dns doctor envtest front kubelet ls proxy replay scheduler snapshot store test-controller'.split(
-    ' ',
-  ),
-)
-
 /** Empty for the default cluster, ` --name x` for others in the state directory, and otherwise ` --dir …`. */
 export function clusterFlag({ name, dir }: { readonly name: string; readonly dir: string }): string {
   if (!dir.endsWith(`/skedia/${name}`)) return ` --dir ${quoted(dir)}`
@@ -62,12 +56,7 @@ export function programOf(
   return isOnPath ? 'skedia' : `node ${quoted(entry)}`
 }
 
-/**
- * Rewrites the commands that a text suggests. A suggestion follows two spaces, `·`, `&&`, `sudo` or a word
- * such as "run", which a mere mention does not. `join` is for another machine.
- */
-export function withProgram(text: string, program: string): string {
-  return text.replace(/(?<=(?: |·|&&|\b(?:sudo|run|with)) )skedia(?= ([a-z-]+))/g, (word, next: string) =>
-    clusterCommands.has(next) || otherCommands.has(next) ? program : word,
-  )
+/** Puts `program` in place of `skedia` in a command line. `skedia join` stays: it is for another machine. */
+export function withProgram(command: string, program: string): string {
+  return command.replace(/(?<=^|&& |\bsudo )skedia(?= (?!join\b))/g, () => program)
 }

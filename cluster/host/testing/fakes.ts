@@ -230,6 +230,7 @@ export function fakeShell(
     nodeVersion: '20.20.2',
     platform: 'linux x64',
     entry: '/skedia/bin/skedia.js',
+    program: 'skedia',
     root: '/skedia',
     stdout: { isTty: false, columns: () => 100, write: (text) => void out.push(text) },
     stderr: { isTty: false, columns: () => 100, write: (text) => void err.push(text) },

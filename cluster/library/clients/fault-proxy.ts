@@ -255,7 +255,8 @@ export class FaultProxy extends EventEmitter<{
       return withBody(response, bytes)
     }
     const deletedUids = verb.startsWith('delete') ? uidsIn(body) : []
-    this.emit('write',
+    this.emit(
+      'write',
       {
         verb,
         resource,

@@ -33,7 +33,12 @@ export class ManagedController extends EventEmitter<{
   /** Advances with every kill, which cancels the launches requested before it. */
   #epoch = 0
 
-  constructor(platform: ClientPlatform, connection: OpenConnection, program: ControllerProgram, launchOf: Launcher = (command) => ({ command, kubeconfigPath: connection.kubeconfigPath() })) {
+  constructor(
+    platform: ClientPlatform,
+    connection: OpenConnection,
+    program: ControllerProgram,
+    launchOf: Launcher = (command) => ({ command, kubeconfigPath: connection.kubeconfigPath() }),
+  ) {
     super()
     if (typeof program !== 'function' && !(Array.isArray(program) && program.length > 0))
       throw new TypeError("a controller must be a function or a command line such as ['./bin/manager']")

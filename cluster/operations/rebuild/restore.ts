@@ -33,6 +33,7 @@ import { newEntry } from '../../state/directory/journal.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import { runOperation } from '../runner.ts'
 import { rebuildOperation } from './rebuild.ts'
+import type { Shell } from '../../host/shell.ts'
 
 type Resolve = (
   requested: UpOptions,
@@ -42,6 +43,7 @@ type Resolve = (
 
 interface RestoreOptions {
   readonly platform: ClusterPlatform
+  readonly shell: Shell
   readonly dir: string
   readonly requested: UpOptions
   readonly onNote: (note: string) => void
@@ -83,7 +85,7 @@ export async function restoreCluster(
     )
   if ([...backup.files].some(isOtherKey))
     options.onNote(
-      `the restore brings back the keys of the backup; if they have leaked, run skedia rotate${existing?.machine ? '. Stop all other machines, and join them again' : ''}`,
+      `the restore brings back the keys of the backup; if they have leaked, run ${options.shell.program} rotate${existing?.machine ? '. Stop all other machines, and join them again' : ''}`,
     )
   await runOperation(
     { platform, dir, signal: options.signal },

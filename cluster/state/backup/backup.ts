@@ -97,6 +97,7 @@ function withStoreReserve(platform: ClusterPlatform, data: string, file: DiskFil
       if ((platform.spaceAt(data)?.freeBytes ?? Number.POSITIVE_INFINITY) - bytes.length < reserveBytes)
         throw new CliError({
           code: 'E_DISK_FULL',
+          // A supervisor of release 0.8.0 that runs this command looks for the system's code in the text.
           message: `it would leave the store less than ${reserveBytes / 2 ** 20} MiB (ENOSPC)`,
         })
       file.write(bytes, position)

@@ -207,7 +207,7 @@ export class SimLifeMachine implements Machine {
   #requirePasteable(outcome: CommandReply): CommandReply {
     const program = programOf(this.host.shell, this.platform.files)
     for (const { command } of outcome.advice.flat()) {
-      const printed = withProgram(`  fix    ${command}`, program)
+      const printed = withProgram(command, program)
       if (/skedia (?!ls|doctor|join|.*--help)/.test(printed) && !/npx skedia .*--(dir|name) /.test(printed))
         throw new LifeViolation('the advice works', `this cannot be pasted: ${printed}`)
     }

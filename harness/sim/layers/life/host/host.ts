@@ -131,6 +131,7 @@ export class Host {
         nodePath: 'node',
         nodeVersion: '20',
         entry: 'skedia',
+        program: 'skedia',
         root: '/skedia',
         stdout: output,
         stderr: output,
