@@ -251,8 +251,8 @@ export function ownVoteWritten(state: RaftState, role: CandidateRole): void {
 
 /**
  * Breaks a tie between pre-candidates with equal logs, which would otherwise both campaign and split the
- * vote. The lower id wins. It yields after two failed pre-votes, because the other member may be the only one
- * that can reach a quorum. Pre-votes are not binding, so this does not affect safety.
+ * vote. The lower id wins, but yields after two failed pre-votes, because the other member may be the only
+ * one that can reach a quorum. Pre-votes are not binding, so this does not affect safety.
  */
 function isAheadInTie(state: RaftState, message: VoteRequest): boolean {
   const { log, role, id } = state

@@ -13,7 +13,7 @@ export function broadcastHeartbeat(state: RaftState, leader: LeaderRole): void {
   const peers = [...leader.progress.values()]
   const hasOlderPeer = peers.some((peer) => peer.timing.isOlderRelease)
   const intervalMs = hasOlderPeer ? options.heartbeatMs : timing.heartbeatMs
-  // A peer that did not respond may have failed, and a leader without a quorum must notice soon.
+  // Idle only if all peers responded. A silent one may have failed, and a lost quorum must be noticed soon.
   const isIdle = mayIdle(state, leader) && peers.every((peer) => peer.lastContactMs > leader.heartbeatSentMs)
   const quietMs = isIdle ? Math.floor((options.idleHeartbeatMs ?? intervalMs) - intervalMs) : 0
   sometimes('raft: an idle leader announces a pause', quietMs > 0)

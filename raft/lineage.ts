@@ -19,28 +19,29 @@ import { toLogIndex } from './types.ts'
 
 /** The entries of one leader, from `index` until the next epoch. */
 export interface Epoch extends LogPosition {
-  /** Zero if it is unknown, as for the leaders of releases up to 0.6.0. */
+  /** The random number of the leader's process. Zero if unknown, as for releases up to 0.6.0. */
   readonly incarnation: number
 }
 
-/** In log order. Nothing is known about entries before the first epoch. */
+/** Epochs in log order. Nothing is known about entries before the first epoch. */
 export type Lineage = readonly Epoch[]
 
 export interface History {
-  /** Of the whole log, including uncommitted entries. */
+  /** The lineage of the whole log, including its uncommitted entries. */
   readonly lineage: Lineage
   readonly commitIndex: LogIndex
 }
 
-/** A member that has missed more leaders than this cannot be compared. */
+/** The most epochs that a lineage keeps. A member that has missed more leaders cannot be compared. */
 const epochsMax = 1000
 const incarnationBytes = 4
 
-/** Returns the first index at which the histories are proven to differ. Raft's own rules never cause that. */
+/** Returns the first index at which the histories are proven to have forked, if there is one. */
 export function findFork(one: History, other: History): LogIndex | undefined {
   const committed = firstDifference(one.lineage, other.lineage, Math.min(one.commitIndex, other.commitIndex))
   if (committed !== undefined) return committed
-  // Two leaders of one term defeat the consistency check of appends, even for uncommitted entries.
+  // Also look for two leaders of one term, even among uncommitted entries. The consistency check of appends
+  // compares only terms, so it cannot tell their entries apart.
   const byTerm = new Map(other.lineage.map((epoch) => [epoch.term, epoch]))
   return one.lineage.find((epoch) => differ(epoch, byTerm.get(epoch.term)))?.index
 }
@@ -62,7 +63,7 @@ function differ(one: Epoch | undefined, other: Epoch | undefined): boolean {
   return one.incarnation !== 0 && other.incarnation !== 0 && one.incarnation !== other.incarnation
 }
 
-/** Returns the lineage after the log's next entry. It is the same object unless the entry begins a term. */
+/** Returns the lineage after the log's next entry, as the same object unless the entry begins a term. */
 export function extendLineage(lineage: Lineage, { index, term, kind, data }: Entry): Lineage {
   if (lineage.at(-1)?.term === term) return lineage
   const hasIncarnation = kind === 'empty' && data.length === incarnationBytes

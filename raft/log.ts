@@ -124,8 +124,9 @@ export class RaftLog {
   }
 
   /**
-   * The commit index to apply up to and to tell peers. A removed member leaves when it hears of the commit,
-   * so a member that forgot the commit in a crash could wait for that member's vote for ever.
+   * The commit index to apply up to and to tell peers. It excludes a membership change until its commit is on
+   * this disk. A removed member leaves when it hears of the commit, so a member that forgot the commit in a
+   * crash could wait for the removed member's vote for ever.
    */
   get firmCommitIndex(): LogIndex {
     const change = this.#committedChangeAfter(this.#durableCommitIndex)

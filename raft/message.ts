@@ -52,9 +52,9 @@ export interface Heartbeat extends Envelope {
 }
 
 export interface HeartbeatTiming {
-  /** On the leader's clock. The response returns it. */
+  /** The time of sending, on the leader's clock. The response returns it. */
   readonly sentMs: number
-  /** For the receiver's timeouts. */
+  /** The factor by which the receiver stretches its timeouts. */
   readonly slowdown: number
   /** The next heartbeat may come this much later than usual, because the leader is idle. */
   readonly quietMs: number
@@ -77,8 +77,9 @@ export interface VoteRequest extends Envelope {
   readonly lastIndex: LogIndex
   readonly lastTerm: Term
   /**
-   * The candidate's commit position, or zero from 0.3.0. Without it, a learner that missed the commit of its
-   * promotion could refuse every candidate for its shorter log, and never campaign itself.
+   * The candidate's commit position, or zero if it runs release 0.3.0 or earlier. Without it, a learner that
+   * missed the commit of its promotion could refuse every candidate for its shorter log, and never campaign
+   * itself.
    */
   readonly commitIndex: LogIndex
   readonly commitTerm: Term

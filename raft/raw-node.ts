@@ -57,7 +57,7 @@ export interface Restored {
   readonly offset: LogPosition
   readonly entries: readonly Entry[]
   readonly appliedIndex: LogIndex
-  /** As of `appliedIndex`. */
+  /** The configuration as of `appliedIndex`. */
   readonly confState: ConfState
 }
 
@@ -95,7 +95,7 @@ export interface Ready {
    * Send each peer a snapshot. Call `snapshotStarted` with its index, then `snapshotSent` with the outcome.
    */
   readonly snapshotsToSend: readonly MemberId[]
-  /** To be logged. They are sent the entries again. */
+  /** Peers that have lost entries which they had acknowledged. Only log them; the core resends. */
   readonly peersThatLostEntries: readonly MemberId[]
   /** Switch the state machine to this snapshot, then call `snapshotInstalled` or `snapshotRefused`. */
   readonly install: SnapshotMeta | undefined
@@ -225,7 +225,7 @@ export class RawNode {
     return Math.min(overdueMs + timing.heartbeatMs / 2, this.nextDeadlineMs())
   }
 
-  /** Reports the time before calls that do not carry it, and the slowdown of this machine. */
+  /** Sets the time and this machine's slowdown. Call before the methods that take no time. */
   observe(nowMs: number, slowdown: number): void {
     this.#state.timing.local = slowdown
     this.#observe(nowMs)

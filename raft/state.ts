@@ -179,7 +179,7 @@ export function longestElectionTimeoutMs({ timing }: RaftState): number {
   return timing.electionTimeoutMs * 1.5
 }
 
-/** Until this time, no message is expected from the leader, or by it. */
+/** The end of an idle leader's pause. Until then no heartbeat is expected, and so no response either. */
 export function quietUntilMs({ role }: RaftState): number {
   if (role.kind === 'leader') return role.quietUntilMs
   return role.kind === 'follower' ? role.leaderContactMs : 0

@@ -27,7 +27,7 @@ export interface TimingOptions {
   readonly electionTimeoutMs: number
 }
 
-/** A split vote costs a second term on a healthy network too. */
+/** Terms without a heartbeat before the backoff starts. A split vote costs two on a healthy network too. */
 const termsBeforeBackoff = 2
 const backoffMax = 8
 
@@ -58,7 +58,7 @@ export class Timing {
     return stretchMs(this.#options.heartbeatMs, this.slowdown)
   }
 
-  /** The interval of heartbeats and ticks under traffic. A slow network needs no fewer of them. */
+  /** The interval of heartbeats and ticks under traffic. A slow network does not stretch it. */
   get heartbeatMs(): number {
     const { heartbeatMs, idleHeartbeatMs = heartbeatMs } = this.#options
     return Math.min(stretchMs(heartbeatMs, this.local), idleHeartbeatMs)

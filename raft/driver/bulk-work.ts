@@ -5,12 +5,12 @@
  */
 import type { Clock } from '../../lib/platform/clock.ts'
 
-/** The shortest election timeout is then about 2 s. */
+/** The slowdown during bulk work. It makes the shortest election timeout about 2 s. */
 const bulkSlowdown = 8
 /** The work fills a leaky bucket, and counts as bulk above this level. */
 const bulkBytes = 16_000_000
 const leakBytesPerMs = 1000
-/** The disk stays busy afterwards, for example while a client syncs the snapshot that it has received. */
+/** The slowdown outlasts the work by up to this long, as the disk stays busy, for example with a sync. */
 const lingerMs = 10_000
 
 export class BulkWork {

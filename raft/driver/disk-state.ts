@@ -1,4 +1,4 @@
-/** Judges a member's disk by its oldest pending write. */
+/** Judges a member's disk by its oldest pending write. `RaftNode.disk` defines the states. */
 import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 
@@ -12,12 +12,12 @@ interface Member {
   }
 }
 
-/** Members that share a disk stall together, and then their clients gain nothing by moving. */
+/** Clients leave only an `overtaken` member. If all share a stalled disk, none overtakes the leader. */
 export function diskStateOf({ role, log }: Member, nowMs: number, slowdown: number): DiskState {
   const isOlder = (sinceMs: number | undefined, deadlineMs: number): boolean =>
     sinceMs !== undefined && nowMs - sinceMs > stretchMs(deadlineMs, slowdown)
   if (isOlder(log.overtakenSinceMs, deadlinesMs.ping)) return 'overtaken'
   if (!isOlder(log.oldestPendingSinceMs, deadlinesMs.stall)) return 'working'
-  // A follower that acknowledges nothing may never learn what the others have committed.
+  // Assume that a stalled follower is overtaken, as it may never learn what the others have committed.
   return role.kind === 'leader' ? 'stalled' : 'overtaken'
 }

@@ -94,7 +94,7 @@ export class Driver implements RaftNode {
   readonly #core: RawNode
   readonly #tasks: TaskGroup
   readonly #tickTimer: TickTimer
-  // The way to and from the peers.
+  // Communication with the peers.
   readonly #transport: Transport
   readonly #membership: MembershipWatch
   readonly #forkGuard: ForkGuard
@@ -224,7 +224,7 @@ export class Driver implements RaftNode {
     this.#run(() => this.#core.tick(this.#nowMs()))
   }
 
-  /** To its peers, a halted member looks like one that is down. */
+  /** Stops for good after a fork. To its peers, a halted member looks like one that is down. */
   #halt(fork: Fork): void {
     this.#parts.identity.setFork(fork)
     this.#core.halt()
@@ -366,7 +366,7 @@ export class Driver implements RaftNode {
         if (isDriverMessage(message)) this.#rpc.receive(message)
         else this.#core.step(message, nowMs)
       })
-      // Each heartbeat postpones a follower's timer, so it may never fire.
+      // Tick here too, because each heartbeat postpones a follower's timer, which may then never fire.
       if (nowMs - this.#tickedMs >= this.#parts.tuning.heartbeatMs / 2) this.#tick()
     })
   }

@@ -3,7 +3,8 @@
  * committed entries always match.
  *
  * A member announces its history ahead of each vote request, and a leader does so once per term and
- * connection. Until a leader's announcement has passed, its appends, heartbeats and snapshots are dropped.
+ * connection. Until a leader's announcement has been accepted, its appends, heartbeats and snapshots are
+ * dropped.
  *
  *   the sender                                                     this member
  *   is a candidate with a forked history                           ignores it, so a minority cannot win
@@ -40,7 +41,7 @@ export class ForkGuard {
   /** The peers whose latest announcement proved a fork. */
   readonly forkedPeers = new Set<MemberId>()
   readonly #options: ForkGuardOptions
-  /** The commit index in the WAL lags, and the state machine may know of a later one. */
+  /** The state machine's applied index before the restart. The commit index in the WAL may lag behind it. */
   readonly #committedBeforeRestart: number
   /** The term in which each peer was last sent this leader's history. */
   readonly #announced = new Map<MemberId, Term>()
@@ -67,7 +68,7 @@ export class ForkGuard {
     return isDue && this.#announces(to) ? [this.#announce(to), ...messages] : messages
   }
 
-  /** Call when messages to the peer may have been lost. It may have restarted. */
+  /** Announces the history again. Call when messages to the peer may have been lost, as in its restart. */
   lost(peer: MemberId): void {
     this.#announced.delete(peer)
   }
@@ -91,7 +92,7 @@ export class ForkGuard {
       case 'history':
         return this.#admitsHistory(message)
       case 'history-request':
-        // The next heartbeat carries the announcement, which limits the rate for a peer that rejects it.
+        // Announce with the next heartbeat and not at once, which limits the rate if the peer keeps asking.
         this.lost(from)
         return true
       case 'append':
@@ -126,14 +127,14 @@ export class ForkGuard {
     this.forkedPeers.delete(from)
     if (!isLeader) return true
     const missing = firstDifference(own.lineage, lineage, own.commitIndex)
-    // The core takes nothing from the leader of an earlier term, and tells it to step down.
+    // The leader of an earlier term is admitted: the core takes nothing from it, and tells it to step down.
     if (missing !== undefined && term >= this.#options.core.status().term)
       return this.#ignore(from, `it leads without the committed entry ${missing}`)
     if (term > (this.#verified.get(from) ?? 0)) this.#verified.set(from, term)
     return true
   }
 
-  /** Such a leader announces nothing, but its appends show the terms of some committed entries. */
+  /** A leader of an older release announces no history, so compare the terms that its appends show. */
   #admitsOlderRelease({ from, prevIndex, prevTerm, entries, commitIndex }: AppendRequest): boolean {
     if (prevIndex > this.#options.core.status().log.commitIndex) return true
     const index = findFork(this.#history(), {
@@ -146,8 +147,8 @@ export class ForkGuard {
   }
 
   /**
-   * A peer with entries beyond its leader's log is no copy of that log. It is a forked member of an older
-   * release, or this leader was reverted together with its memory and must lose its quorum.
+   * Rejects a peer that claims an `index` beyond this leader's log, for the rest of the term. The peer is a
+   * forked member of an older release, or this leader was reverted with its memory and must lose its quorum.
    */
   #admitsClaim({ from, term }: Message, index: LogIndex): boolean {
     const own = this.#options.core.status()

@@ -30,7 +30,7 @@ export type ForwardRoute =
 export interface ForwardingOptions {
   readonly self: MemberId
   readonly clock: Clock
-  /** Applies to pending commands too, so that a brief slowdown does not leave lost ones in the queue. */
+  /** The current timeout. It applies to pending commands too, so a past slowdown does not prolong them. */
   readonly timeoutMs: () => number
   /** Must be far from the ids used before a restart, so that a stale response matches no request. */
   readonly firstRequestId: number
@@ -126,14 +126,14 @@ export class Forwarding {
   leaderChanged(leaderId: MemberId | undefined): void {
     this.#refusedUntilMs = 0
     if (leaderId === undefined) return
-    this.#end((sent) => sent.to !== leaderId)
+    this.#failSent((sent) => sent.to !== leaderId)
   }
 
   /** Fails commands that have timed out. */
   expire(): void {
     const cutoffMs = this.#options.clock.monotonicMs() - this.#options.timeoutMs()
     const isLate = ({ sinceMs }: Waiting): boolean => sinceMs <= cutoffMs
-    this.#end(isLate)
+    this.#failSent(isLate)
     if (!this.#queue.some(isLate)) return
     const late = this.#queue.filter(isLate)
     this.#queue = this.#queue.filter((waiting) => !isLate(waiting))
@@ -146,12 +146,12 @@ export class Forwarding {
     this.#queue = []
     for (const waiting of queue)
       this.#finish(waiting, { accepted: false, reason: 'closing', leaderId: undefined })
-    this.#end(() => true)
+    this.#failSent(() => true)
   }
 
-  #end(shouldEnd: (sent: Sent) => boolean): void {
+  #failSent(shouldFail: (sent: Sent) => boolean): void {
     for (const [requestId, sent] of [...this.#sent]) {
-      if (!shouldEnd(sent)) continue
+      if (!shouldFail(sent)) continue
       this.#sent.delete(requestId)
       sometimes('raft: a forwarded command has an unknown outcome')
       this.#finish(sent, { accepted: false, reason: 'timeout', leaderId: undefined })

@@ -42,7 +42,7 @@ export class MembershipWatch {
     return (this.#wasMember && !this.#isMember) || this.removed.has(this.#options.self)
   }
 
-  /** The id itself, if the name is not known. */
+  /** Returns the member's name, or its id if the name is not known. */
   nameOf(id: MemberId): string {
     return this.#find(id)[0]?.name || id
   }

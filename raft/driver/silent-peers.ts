@@ -1,6 +1,6 @@
 /**
- * Tells a leader's owner when a peer falls silent, which is the earliest sign that a machine is lost. It is
- * only a hint for other failure detectors, and has no effect on Raft.
+ * Tells a leader's owner when a peer falls silent, which is the earliest sign that a machine is lost. The
+ * report is only a hint for other failure detectors, and has no effect on Raft.
  *
  * Each silence is reported once. A peer whose connection has closed is not reported, because a machine that
  * closes connections still runs.
@@ -25,7 +25,7 @@ export class SilentPeers {
     this.#options = options
   }
 
-  /** A member that wins an election has already waited a whole timeout for the former leader. */
+  /** A new leader reports the former one at once, because it has already waited a timeout for it. */
   leadershipChanged({ role, leaderId, reason }: LeadershipChange, nowMs: number): void {
     if (role === 'leader' && this.#formerLeader) this.#report(this.#formerLeader, nowMs)
     if (role === 'leader' || reason === 'transfer') this.#formerLeader = undefined

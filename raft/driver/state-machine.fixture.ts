@@ -66,7 +66,7 @@ export class FakeStateMachine implements StateMachine {
   }
 
   *apply(entries: readonly AppliedEntry[]): Sliced {
-    // The driver must keep its contract across turns too.
+    // Yield in a large batch, to test that the driver also keeps its contract between two slices.
     if (entries.length > 3) yield
     assert(!this.#isInstalling, 'entry applied during a snapshot install')
     let { index, term, confState } = this.#state

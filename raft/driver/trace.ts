@@ -33,9 +33,9 @@ export type Cause =
   | {
       readonly type: 'ready'
       readonly sequence: number
-      /** The indexes of the membership changes that it applies. */
+      /** The indexes of the membership changes that the Ready applies. */
       readonly changes: readonly number[]
-      /** The read indexes that it hands out. */
+      /** The read indexes that the Ready hands out. */
       readonly reads: readonly number[]
     }
   | { readonly type: 'read-index-response' | 'install' | 'other' }
@@ -58,7 +58,7 @@ export class TracedNode extends RawNode {
     this.#report(start)
   }
 
-  /** Call it with everything that goes to the transport. */
+  /** Call with all messages that go to the transport. */
   sending(messages: readonly WireMessage[]): void {
     const sent = messages.flatMap((message) => {
       if (message.type === 'vote') return message.isPre ? [] : message

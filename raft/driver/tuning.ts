@@ -11,7 +11,7 @@ import type { CoreOptions } from '../state.ts'
 
 export interface RaftTuning {
   readonly heartbeatMs: number
-  /** The interval without traffic, unless `heartbeatMs` is longer. */
+  /** The heartbeat interval without traffic, unless `heartbeatMs` is longer. */
   readonly idleHeartbeatMs: number
   /** Must be at least three heartbeats, so that one lost heartbeat cannot start an election. */
   readonly electionTimeoutMs: number

@@ -10,7 +10,7 @@ import type { RawNode, Ready } from '../raw-node.ts'
 import type { ReadRound } from '../state.ts'
 import { type ConfState, type MemberId, toLogIndex } from '../types.ts'
 
-/** For one term and leader. Without a quorum, a member campaigns indefinitely. */
+/** The most turns recorded per term and leader. Without a quorum, a member campaigns indefinitely. */
 export const turnsMax = 48
 const termsMax = 6
 
@@ -108,7 +108,7 @@ export class TurnRecorder {
     )
   }
 
-  /** The time is taken before anything is sent, so that no message arrives before its turn. */
+  /** Starts recording a turn. Its time is taken first, so that no message seems to arrive before it. */
   #begin() {
     this.#turn ??= { atMs: this.#recorder.nowMs(), received: [], sent: [], reasons: [] }
     return this.#turn

@@ -28,7 +28,7 @@ export class ModelDisk {
     this.pending.length = 0
   }
 
-  /** What a start finds. */
+  /** The state that a restart would read from this disk. */
   get restored(): Restored {
     const { index: appliedIndex, confState } = this.checkpoint
     return {
@@ -66,7 +66,7 @@ export class ModelDisk {
     return this.#records.length === 0 ? noRecords : this.#records.splice(0)
   }
 
-  /** At least one entry, as `LogStorage.read` requires. */
+  /** Reads about `bytesMax` of entries, but at least one, as `LogStorage.read` requires. */
   read(from: number, to: number, bytesMax: number): readonly Entry[] {
     const start = from - this.#offset.index - 1
     assert(start >= 0 && from <= to, () => `entries ${from} to ${to} are not in the WAL`)

@@ -44,9 +44,9 @@ interface Disk {
 
 interface Leadership {
   readonly name: string
-  /** Its log when it was elected; all later entries are of its own term. */
+  /** The leader's log when it was elected; all later entries are of its own term. */
   readonly inherited: readonly number[]
-  /** The highest index that it has committed. */
+  /** The highest index that the leader has committed. */
   commitIndex: number
 }
 
@@ -92,7 +92,7 @@ export class RaftSafety {
     for (const message of step.sent) this.#checkMessage(step.name, disk, message)
   }
 
-  /** For a member that has been given another disk. */
+  /** Call when a member has been given another disk. */
   forgetDisk(id: MemberId): void {
     this.#disks.delete(id)
   }

@@ -47,7 +47,7 @@ export function tickFollower(state: RaftState, role: FollowerRole): void {
   if (role.leaderId) retryForwarded(state, role.leaderId)
   if (state.nowMs < role.deadlineMs || state.nowMs < state.graceUntilMs) return
   if (hasRecentLeader(state)) {
-    // The machine has become slower since the deadline was drawn.
+    // The timeout has been stretched since the deadline was drawn, so draw it again.
     role.deadlineMs = role.leaderContactMs + drawElectionTimeout(state)
   } else if (mayCampaign(state)) {
     campaign(state, { isPre: true, isTransfer: false, reason: 'election-timeout' })

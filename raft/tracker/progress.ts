@@ -33,7 +33,7 @@ import { Inflights } from './inflights.ts'
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'
 
-/** One rejection of an acknowledged entry can be a message that was overtaken. */
+/** The threshold of `hasLostEntries`. A single rejection may just be an old message that arrived late. */
 const contradictionsMax = 3
 
 export class Progress {

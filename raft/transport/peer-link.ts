@@ -23,13 +23,16 @@ import { decodeHelloResponse, encodeHello, HandshakeRefused, checkHello } from '
 
 /** Frames are dropped while the send buffer exceeds this size. */
 const bufferedBytesMax = tunable('peer buffer bytes', 16 * 1024 * 1024, [1000])
-/** A member that returns must hear from its leader before its first election timeout. */
+/** The backoff is short, so that a restarted member hears its leader before its first election timeout. */
 const redial = { baseMs: 10, maxMs: 100 }
 
 /** Minimum interval between round-trip samples. */
 const roundTripEveryMs = 1_000
 
-/** A `response` is followed by the leader's next heartbeat. After a `final` frame, silence is normal. */
+/**
+ * What the peer sends after a frame: a response to a `request`, a later message such as the next heartbeat
+ * after a `response`, and possibly nothing after a `final` frame.
+ */
 export type FrameKind = 'request' | 'response' | 'final'
 
 export interface LinkPeer {
@@ -69,7 +72,7 @@ export class PeerLink {
   #connection: FrameConnection | undefined
   /** When the oldest unanswered frame was sent; undefined if there is none. */
   #unansweredSinceMs: number | undefined
-  /** Likewise for requests only. The peer's next frame after a response may be an idle leader's heartbeat. */
+  /** When the oldest unanswered `request` was sent. Other frames get no prompt reply to time. */
   #requestedMs: number | undefined
   #roundTripReportedMs = 0
   /** Selects the address to dial. Advances after each failure. */
@@ -113,7 +116,10 @@ export class PeerLink {
     this.#disconnect()
   }
 
-  /** Adds a last fallback. A member that missed the leader's move must respond to learn of it. */
+  /**
+   * Adds the address in the peer's hello as a last fallback. A member that missed the leader's change of
+   * address must respond to that leader before it can get the entry with the change.
+   */
   recordAnnouncement(address: Address): void {
     this.#announced = address
   }

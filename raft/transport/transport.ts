@@ -110,7 +110,8 @@ export class Transport {
       known.link.moveTo(peer)
       return
     }
-    // A frame that is still unread would make this member follow the dead peer again.
+    // A peer is gone only once its incoming connection has closed too. An unread frame from it would make
+    // this member follow the dead peer again.
     const onRefused = (id: MemberId): void => {
       const incoming = this.#incoming.get(id)
       if (!incoming || !this.#connections.has(incoming)) this.#options.onGone(id)

@@ -17,7 +17,7 @@
  */
 import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 
-/** In version 1, only zeros follow the last frame. */
+/** Version 2 allows stale data after the last frame. In version 1, only zeros follow it. */
 const segmentVersion = 2
 export const segmentHeaderBytes = 32
 /** The unit of the size field in the segment header. */

@@ -67,7 +67,7 @@ const preambleBytesMax = 512
 /** Appends that share one frame and one sync. */
 interface Batch {
   readonly writer: RecordWriter
-  /** As of just before this batch. */
+  /** The state just before this batch. */
   before: Preamble
   sequence: number
   /** The batch's lowest entry index; undefined if it has no entries. */
@@ -98,7 +98,7 @@ export class Wal {
   #position = segmentHeaderBytes
   #ordinal = 0
   #crc = 0
-  /** As of the last append. */
+  /** The state after the last append. */
   #latest: Preamble
   #gathering: Batch
   readonly #full: Batch[] = []
