@@ -1,4 +1,4 @@
-/** Entry point for running and administering members. Clients import `lib/client/index.ts`. */
+/** Entry point for running and administering members. Clients import `client/index.ts`. */
 export type { Backend, BackendHost } from './backend/backend.ts'
 export { MemoryBackendHost, type MemoryBackendOptions } from './backend/memory/memory-backend.ts'
 export { BackendError } from './errors.ts'

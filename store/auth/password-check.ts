@@ -11,7 +11,7 @@ export class PasswordCheck {
   readonly #crypto: Crypto
   readonly #secret: string
   /** Digests of verified (hash, password) pairs, oldest first. */
-  readonly #right = new Set<string>()
+  readonly #verified = new Set<string>()
 
   constructor(crypto: Crypto) {
     this.#crypto = crypto
@@ -24,7 +24,7 @@ export class PasswordCheck {
     done: (result: boolean | PasswordError) => void,
   ): void {
     const digest = this.#digest(pair)
-    if (this.#right.has(digest)) {
+    if (this.#verified.has(digest)) {
       done(true)
       return
     }
@@ -40,8 +40,8 @@ export class PasswordCheck {
   }
 
   #remember(digest: string): void {
-    const oldest = this.#right.keys().next()
-    if (this.#right.size >= capacity && !oldest.done) this.#right.delete(oldest.value)
-    this.#right.add(digest)
+    const oldest = this.#verified.keys().next()
+    if (this.#verified.size >= capacity && !oldest.done) this.#verified.delete(oldest.value)
+    this.#verified.add(digest)
   }
 }

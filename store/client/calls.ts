@@ -215,7 +215,7 @@ export class Calls {
     this.#sweepAt(0)
   }
 
-  /** Sweeps are at least `sweepMs` apart. An idle client's calls need none before their deadlines. */
+  /** Schedules the next check for overdue calls at `wantedMs`, but at least `sweepMs` from now. */
   #sweepAt(wantedMs: number): void {
     if (wantedMs >= this.#sweepDueMs) return
     const nowMs = this.#clock.monotonicMs()

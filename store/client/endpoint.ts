@@ -80,7 +80,7 @@ export class Endpoint {
   readonly #detector: FailureDetector
   readonly #dialTimeouts: DialTimeouts
   readonly #roundTrip = new RoundTrip()
-  /** As the member reported it in its last response to a ping. */
+  /** The slowdown that the member reported in its last response to a ping. */
   #memberSlowdown = 1
   #lastPingMs = 0
   /** Whether anything was sent after the last response arrived. */
@@ -137,7 +137,7 @@ export class Endpoint {
     this.#dial()
   }
 
-  /** Call this when more begins to depend on the connection. */
+  /** Call when `use` may have changed, so that the failure detector adopts a shorter deadline. */
   expect(): void {
     this.#detector.expect()
   }
@@ -223,7 +223,8 @@ export class Endpoint {
     if (this.#connection !== connection) return
     try {
       const messages = decodeMessages(frame)
-      // Events keep arriving when only the way to the member is cut, so they do not answer what was sent.
+      // Pushed messages keep arriving when only the direction to the member is cut. While a response is
+      // awaited, they are therefore no sign of life.
       if (messages.some(([type]) => !pushed.has(type))) this.#isAwaited = false
       if (!this.#isAwaited) this.#detector.heard()
       for (const message of messages) this.#message(message)

@@ -11,7 +11,7 @@ interface Member {
 }
 
 export class LaggingMembers {
-  /** For each member that was behind, a revision that another had reached, and when. */
+  /** The revision that each member must reach to be current, and since when another member has had it. */
   readonly #goals = new WeakMap<Member, { readonly revision: number; readonly sinceMs: number }>()
   readonly #lagging = new WeakSet<Member>()
 

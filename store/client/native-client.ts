@@ -2,8 +2,8 @@
  * The native protocol client. It stays connected to every member, so failover needs no new connection.
  * Members announce a new leader as soon as they learn of it, and waiting writes are sent immediately.
  *
- * Watches follow the leader too. It has each change first, and an idle client then depends on one connection,
- * whose traffic makes most pings unnecessary.
+ * Watches follow the leader too. The leader has each change first, and an idle client then depends on one
+ * connection, whose traffic makes most pings unnecessary.
  */
 import { defined } from '../../lib/platform/assert.ts'
 import { type Clock, type Timer, withLivenessClock } from '../../lib/platform/clock.ts'

@@ -77,7 +77,7 @@ export class StoreState {
   index: LogIndex = toLogIndex(0)
   term: Term = toTerm(0)
   confState: ConfState | undefined
-  /** It reaches back further on members that were upgraded earlier, so no hash may cover it. */
+  /** Excluded from every hash, because it reaches back further on members that were upgraded earlier. */
   lineage: Lineage = []
   /** The log index of the latest compaction. Its garbage is removed once a checkpoint covers this index. */
   compactIndex = 0

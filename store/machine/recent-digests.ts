@@ -21,7 +21,7 @@ export function digestOf({ mvcc: { hash, compactRevision, revision } }: StoreSta
 export class RecentDigests {
   readonly #cells = new Float64Array(entriesMax * cellsPerEntry).fill(-1)
 
-  /** Call after each entry. It allocates nothing. */
+  /** Call after each entry. This allocates nothing. */
   record({ index, mvcc }: StoreState): void {
     const at = (index % entriesMax) * cellsPerEntry
     this.#cells[at] = index

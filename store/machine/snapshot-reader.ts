@@ -24,7 +24,7 @@ export function openSnapshotReader(options: SnapshotReaderOptions): SnapshotRead
   const metadata = encodeMetadata(state, { withTables: true })
   const recordIds = state.mvcc.recordIds()
   const order = recordIds.inOrder()
-  let part: 'state' | 'records' | 'end' | 'over' = 'state'
+  let nextPart: 'state' | 'records' | 'end' | 'none' = 'state'
   const nextRecord = () => {
     const next = order.next()
     if (next.done) return undefined
@@ -33,17 +33,17 @@ export function openSnapshotReader(options: SnapshotReaderOptions): SnapshotRead
   return {
     meta: { index, term, confState },
     read: (bytesMax) => {
-      if (part === 'state') {
-        part = 'records'
+      if (nextPart === 'state') {
+        nextPart = 'records'
         return encoder.state(metadata)
       }
-      if (part === 'records') {
+      if (nextPart === 'records') {
         const frame = encoder.records(nextRecord, bytesMax)
         if (frame) return frame
-        part = 'end'
+        nextPart = 'end'
       }
-      if (part === 'over') return undefined
-      part = 'over'
+      if (nextPart === 'none') return undefined
+      nextPart = 'none'
       return encoder.end(recordIds.length)
     },
     close: () => snapshot.close(),

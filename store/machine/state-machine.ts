@@ -93,7 +93,7 @@ export class StoreMachine implements StateMachine {
         install: (() => void) | undefined
       }
     | undefined
-  /** Set during `apply`, with what waits for its end. */
+  /** Set during `apply`, and holds the callbacks that wait for its end. */
   #afterApply: (() => void)[] | undefined
   #isClosed = false
 
@@ -127,13 +127,13 @@ export class StoreMachine implements StateMachine {
     assert(!this.isApplying, () => `the state is read while entry ${this.state.index} is being applied`)
   }
 
-  /** Undefined unless the entry is among the last that this process has applied. */
+  /** The digest after an entry. Undefined unless the entry is among the last that this process applied. */
   digestAfter(index: number): Digest | undefined {
     this.assertConsistent()
     return index === this.state.index ? digestOf(this.state) : this.#digests.after(index)
   }
 
-  /** It may be partway through an entry; see `isApplying`. */
+  /** The current state, which may be partway through an entry; see `isApplying`. */
   get state(): StoreState {
     return this.#current.state
   }
@@ -377,7 +377,7 @@ export class StoreMachine implements StateMachine {
   /** Takes a final checkpoint to avoid replay at the next start, then closes the backend. Idempotent. */
   async close(): Promise<void> {
     if (this.#isClosed) return
-    // Raft has stopped, so an unfinished `apply` is left to the replay.
+    // Take no checkpoint during an `apply`. Raft has stopped, so the next start replays those entries.
     const error = this.isApplying
       ? undefined
       : await new Promise<Error | undefined>((resolve) => this.checkpoint(resolve))

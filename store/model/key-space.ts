@@ -15,7 +15,7 @@ import type {
   WatchEvent,
 } from '../client/store-client.ts'
 
-/** By `textOf` the key. */
+/** The live keys, indexed by `textOf(key)`. */
 export type Keys = ReadonlyMap<string, KeyValue>
 
 export interface Span {
@@ -152,7 +152,7 @@ export function readRange(keys: Keys, request: RangeRequest): Omit<RangeResponse
   return { kvs, more: found.length > page.length, count: all.length }
 }
 
-/** Of both branches and all nested transactions. */
+/** The operations of both branches and of all nested transactions. */
 export function everyOperation({ success, failure }: TxnRequest): readonly Operation[] {
   return [...success, ...failure].flatMap((each) =>
     each.type === 'txn' ? [each, ...everyOperation(each.request)] : each,

@@ -126,7 +126,7 @@ export class ModelStore {
     if (revision < this.#compactRevision) throw this.#compacted()
   }
 
-  /** Only the keys that a request names, so that a write does not cost a copy of the store. */
+  /** The keys in `spans` at a revision. Omitting all others spares each write a copy of the store. */
   #keysAt(revision: number, spans: readonly Span[]): Keys {
     const keys = new Map<string, KeyValue>()
     for (const span of spans)

@@ -25,7 +25,7 @@ export interface ModelState {
   readonly compactRevision: number
   readonly clockMs: number
   readonly leases: ReadonlyMap<string, { readonly ttlMs: number; readonly expiresAtMs: number }>
-  /** Each is a type and a member id. */
+  /** Each alarm is a text of its type and its member id. */
   readonly alarms: ReadonlySet<string>
   readonly access: Access
 }
@@ -45,7 +45,7 @@ export class StoreModel {
     alarms: new Set(),
     access: initialAccess,
   }
-  /** By revision. Revision 1 is the empty store. */
+  /** The keys and events of each revision. Revision 1 is the empty store. */
   readonly #history: { readonly keys: Keys; readonly events: readonly WatchEvent[] }[] = [0, 1].map(() => ({
     keys: new Map(),
     events: [],

@@ -1,4 +1,4 @@
-/** A compact list of record ids. Filling it is cheap, because that cannot yield. */
+/** A compact list of record ids. It is filled without yielding, so sorting is left to `inOrder`. */
 import { assert } from '../../lib/platform/assert.ts'
 import type { RecordId } from './record.ts'
 
@@ -20,7 +20,7 @@ export class RecordIdList {
     this.length += 1
   }
 
-  /** A heapsort, which does most of its work as the ids are taken. It can be iterated once. */
+  /** Yields the ids in order, once. It is a heapsort, so most of the work is done as the ids are taken. */
   *inOrder(): Generator<RecordId> {
     for (let at = (this.length >> 1) - 1; at >= 0; at -= 1) this.#siftDown(at, at, this.length)
     for (let left = this.length - 1; left >= 0; left -= 1) {

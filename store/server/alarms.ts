@@ -27,7 +27,7 @@ export class AlarmOperations {
   alarm({ action, memberId, alarm }: AlarmRequest, respond: Responder<readonly Alarm[]>): void {
     if (action === 'get') {
       const list = () => this.#replica.alarms().filter((one) => alarm === 'none' || one.alarm === alarm)
-      // No quorum confirms the reads of a member that has halted.
+      // Respond without a quorum, because none confirms the reads of a member that has halted.
       if (this.#replica.hasLocalAlarm) respond(list())
       else this.#replica.read(false, respond, list)
     } else if (alarm === 'none') {

@@ -180,7 +180,7 @@ export class CorruptionCheck {
     return [...all].filter((id) => id !== this.#replica.raft.id)
   }
 
-  /** Releases up to 0.6.0 neither send an index nor read one, and are compared at the revision. */
+  /** Responds with the digest at `index`, or else at `revision`. Releases up to 0.6.0 use only the latter. */
   #handleRequest([revision, index]: PeerCells, respond: (cells: PeerCells) => void): void {
     const { hashes, log } = this.#options
     const fail = (error: Error): void => {

@@ -1,7 +1,8 @@
 /**
  * Keeps one member's full disk from stopping the cluster. The member asks the other voters whether they have
- * space. If a quorum has, it hands over its leadership and raises no alarm; it follows until its reserve is
- * used up, and then halts. Otherwise, as on a shared disk, the alarm stops puts so that deletes fit.
+ * space. If a quorum has space, the member hands over its leadership and raises no alarm; it follows until
+ * its reserve is used up, and then halts. Otherwise, as on a shared disk, the alarm stops puts so that
+ * deletes fit.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
@@ -14,7 +15,7 @@ import type { Replica } from './replica.ts'
 const requestName = 'has-space'
 
 export class FullDisk {
-  /** Undefined while the disk has space, and until the other voters have answered. */
+  /** Whether the other voters with space are a quorum. Undefined until the disk is full and they answer. */
   isDispensable: boolean | undefined
   readonly #log: Log
   readonly #replica: Replica

@@ -66,7 +66,7 @@ export class HashOperations {
     else this.#clock.setTimer(0, () => this.#continue(work, respond))
   }
 
-  /** Subtracts the later records from the oldest sum that is kept, which moves on under writes. */
+  /** Subtracts the records after `hashRevision` from the oldest cached sum, which advances under writes. */
   *#hashAt(hashRevision: number): Sliced<KeySpaceHash> {
     const { machine } = this.#replica
     const { mvcc } = machine.state

@@ -44,7 +44,7 @@ export interface KeyValueLimits {
   readonly pageKeysMax: number
   /** An unpaginated range larger than this is rejected. */
   readonly wholeBytesMax: number
-  /** The most that one transaction may read, because it does so in one event loop iteration. */
+  /** The most bytes that one transaction may read. */
   readonly txnReadBytesMax: number
   /** etcd's `--max-txn-ops` and `--max-request-bytes`. */
   readonly txnOperationsMax: number
@@ -189,7 +189,10 @@ export class KeyValueOperations {
     }
   }
 
-  /** The write has happened, so no error may suggest that it can be repeated. */
+  /**
+   * Reads the remaining previous values of a large deletion, then responds. The write has happened, so no
+   * error may suggest that it can be repeated.
+   */
   #complete(outcome: TxnOutcome, mvcc: Mvcc, respond: Responder<TxnOutcome>): void {
     this.#replica.continueRead(
       (isDone) => {
@@ -225,7 +228,7 @@ export class KeyValueOperations {
     checkRequestSize(bytes.length, requestBytesMax)
     if (hasPut(request)) this.#space.check(bytes.length)
     const { mvcc } = this.#replica.machine.state
-    // Only `apply` keeps the state unchanged over several turns, so a long read takes that way too.
+    // A long read goes through the log too, because only `apply` keeps the state unchanged between turns.
     if (isReadOnly(request) && !isLongScan(mvcc, request)) return undefined
     checkTxnReads(mvcc, request, this.#limits.txnReadBytesMax)
     return bytes

@@ -18,7 +18,7 @@ import type { Replica } from './replica.ts'
 const ttlSecondsMax = 9_000_000_000
 /** While leases exist, the lease clock is replicated at least this often. */
 const leaseClockEveryMs = 1_000
-/** Each such entry costs every member a sync, so they are rarer while all leases have this long to live. */
+/** While no lease expires this soon, the clock is replicated less often, which saves each member syncs. */
 export const distantExpiryMs = 600_000
 const distantClockEveryMs = 5_000
 /** How soon an expiry that is overdue is looked at again. */
@@ -50,13 +50,13 @@ export interface LeaseOptions {
 }
 
 export class LeaseOperations {
-  /** Called on the leader when a lease may have expired, so that `tick` need not wait for its turn. */
+  /** Called on the leader when a lease may have expired, so that the owner calls `tick` at once. */
   onDue: () => void = () => {}
   readonly #replica: Replica
   readonly #options: LeaseOptions
   /** True if the last tick proposed expiries, which may still be in flight. */
   #isExpiring = false
-  #alarm: { readonly dueMs: number; readonly timer: Timer } | undefined
+  #expiryTimer: { readonly dueMs: number; readonly timer: Timer } | undefined
 
   constructor(replica: Replica, options: LeaseOptions) {
     this.#replica = replica
@@ -167,21 +167,21 @@ export class LeaseOperations {
     const { machine, leaseClock, isClosed } = this.#replica
     const { size, noneBeforeMs: dueMs } = machine.state.leases
     if (size === 0 || !leaseClock.isRunning || isClosed) return this.close()
-    if (this.#alarm?.dueMs === dueMs) return
+    if (this.#expiryTimer?.dueMs === dueMs) return
     this.close()
     const timer = this.#options.clock.setTimer(
       Math.max(dueMs - leaseClock.nowMs() + 1, overdueRetryMs),
       () => {
-        this.#alarm = undefined
+        this.#expiryTimer = undefined
         this.onDue()
       },
     )
-    this.#alarm = { dueMs, timer }
+    this.#expiryTimer = { dueMs, timer }
   }
 
   close(): void {
-    this.#alarm?.timer.cancel()
-    this.#alarm = undefined
+    this.#expiryTimer?.timer.cancel()
+    this.#expiryTimer = undefined
   }
 
   /** On the leader, expires leases and replicates the lease clock. Call a few times a second. */

@@ -57,8 +57,9 @@ export class MemberMaintenance {
   }
 
   /**
-   * A linearizable read shows that the log has been replayed. The only voter waits for it, so that not even a
-   * serializable read misses a write that it acknowledged before a crash. Others must serve without a quorum.
+   * Makes a linearizable read, which shows that the log has been replayed. The only voter of a cluster serves
+   * after that read, so that not even a serializable read misses a write that it acknowledged before a crash.
+   * Any other member serves at once, because it must also serve without a quorum.
    */
   #finishStartup(): void {
     const { replica, onServing, self } = this.#options
@@ -70,7 +71,7 @@ export class MemberMaintenance {
       if (result instanceof Error)
         return this.#log.warn('not ready yet: the first read failed', { error: result.message })
       onServing()
-      // Programs that start etcd wait for these words.
+      // Do not reword this line. Programs that start etcd wait for it.
       this.#log.info('ready to serve client requests')
     }
     replica.read(false, onRead, () => true)

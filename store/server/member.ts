@@ -46,7 +46,7 @@ export interface StoreMember extends Component {
   /** Where clients connect. */
   readonly address: Address
   status(): MemberStatus
-  /** Why the member makes no progress although it runs, if it does not. */
+  /** The reason that the running member makes no progress; undefined if it makes progress. */
   stall(): string | undefined
   /** The gRPC handler for etcd's API. */
   readonly etcd: GrpcHandler
@@ -80,7 +80,8 @@ export class MemberRemoved extends Error {
  * @throws DataDirectoryError, BackendError, NetworkError or a Raft error, each with recovery advice
  */
 export async function startStoreMember(host: Platform, config: StoreMemberConfig): Promise<StoreMember> {
-  // Apart from leases and tokens, a member times only its peers, its clients and its own upkeep.
+  // Apart from leases and tokens, all timers of a member concern liveness or upkeep, so the simulation may
+  // skip their idle time (docs/decisions/skipping-time.md).
   const platform = withLivenessClock(host)
   const undo: Undo = []
   try {

@@ -69,7 +69,7 @@ export function initialRecords(
   const { initialClusterToken: clusterToken, peerTls } = config
   const urlOf = (address: Address): string => formatUrl({ address, isTls: peerTls !== undefined })
   if (identity.joined) {
-    // The flags can be newer than the list from the time of joining, and than the applied log.
+    // Try the address in the flags first. It can be newer than both the stored list and the applied log.
     return identity.joined.members.map((record) => {
       const given = config.initialCluster.find(({ name }) => name === record.name)
       return given

@@ -31,7 +31,7 @@ export function startPeriodicTasks(
     if (isCancelled) return
     timer.cancel()
     timer = clock.setTimer(delayMs, tick)
-    // A pause must not be forgotten because a message was handled before the overdue tick.
+    // An immediate tick keeps an overdue `dueMs`, so that `tick` still detects a pause of the process.
     dueMs = delayMs === 0 ? Math.min(dueMs, clock.monotonicMs()) : clock.monotonicMs() + delayMs
   }
   let wasDiskWorking = true
@@ -67,7 +67,7 @@ export function startPeriodicTasks(
   let timer = clock.setTimer(0, tick)
   service.leases.onDue = () => tickAfter(0)
   replica.onClusterChange(() => {
-    // A change of leader is counted even if no scrape sees it.
+    // Update the metrics now, so that a change of leader is counted even if no scrape sees it.
     clock.setTimer(0, () => (isCancelled ? undefined : updateMetrics(factsOf(service))))
     tickAfter(0)
   })

@@ -25,7 +25,7 @@ interface PendingRead extends Ready {
 export interface ReadsOptions {
   readonly clock: Clock
   readonly raft: Pick<RaftNode, 'readIndex' | 'beforeTurn'>
-  /** Negative while the state must not be read at all. */
+  /** The applied index, or a negative number while the state must not be read at all. */
   readonly appliedIndex: () => number
 }
 
@@ -94,7 +94,7 @@ export class Reads {
     return this.#ready.length + this.#pages.length
   }
 
-  /** What a read adds to `queue` waits for the next slice. */
+  /** Serves reads for one slice. A read that is queued meanwhile waits for the next slice. */
   #serveSlice(queue: Ready[]): void {
     if (queue.length === 0) return
     const ready = queue.splice(0)

@@ -47,7 +47,7 @@ export class Replica {
   /** The endpoints last reported to listeners. */
   #endpoints: readonly MemberEndpoint[]
   #lastProposalMs = 0
-  /** Set from a leader's direct report until its alarm arrives through the log, which may be never. */
+  /** Whether the leader has told this member that it diverged, and the alarm is not yet in its log. */
   #isReportedDiverged = false
   #isClosed = false
 

@@ -197,7 +197,7 @@ class StagedSnapshot {
     this.#options.onClose()
     this.#source.snapshot.close()
     this.#file.close()
-    // Freeing the blocks of a gigabyte takes over a second.
+    // Remove the file in the background, because freeing the blocks of a gigabyte takes over a second.
     this.#options.disk.removeSoon(this.#options.path, (error) => {
       if (error) this.#options.log.warn('cannot remove a snapshot file', { error: error.message })
     })

@@ -7,13 +7,11 @@ import type { PeerProbes, SilentPeers } from './peer-probes.ts'
 export type MemberDetail = MemberStatus & {
   readonly activity?: RaftActivity
   readonly voterCount?: number
-  /** Undefined while a voter has not published its name, and before release 0.4.0. */
+  /** The voters' names. Undefined while a voter has not published its name, and before release 0.4.0. */
   readonly voters?: readonly string[] | undefined
-  /**
-   * Of a leader: the ids of the members that cannot take its newest entries. Undefined before release 0.6.0.
-   */
+  /** On a leader, the ids of the peers that are not in the state `replicate`. Undefined before 0.6.0. */
   readonly behind?: readonly string[] | undefined
-  /** Undefined on a leader, and before release 0.7.0. */
+  /** The voters that do not answer this member's probes. Undefined on a leader, and before 0.7.0. */
   readonly silentPeers?: SilentPeers | undefined
 }
 

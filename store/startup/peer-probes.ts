@@ -15,11 +15,11 @@ type Probed =
   | { readonly kind: 'responded'; readonly atMs: number }
   | { readonly kind: 'sent'; readonly atMs: number; readonly firstMs: number; readonly count: number }
 
-/** Also the age up to which a response counts. */
+/** The minimum interval between two probes of a peer. A response stays valid for as long. */
 export const probeEveryMs = 200
-/** Several probes must be lost, because the first may only discover that its connection is dead. */
+/** When a peer is `unreachable`. One lost probe is not enough: it may only have found a dead connection. */
 const silence = { minMs: 1_000, probesMin: 4 }
-/** An older probe says nothing about the link as it is now. */
+/** A probe is forgotten after this long, because it says nothing about the link as it is now. */
 const timeoutMs = 5_000
 
 export class PeerProbes {
@@ -32,7 +32,7 @@ export class PeerProbes {
     this.#raft = raft
   }
 
-  /** Undefined on a leader, because its followers probe all of its links. */
+  /** Sends the probes that are due. Returns undefined on a leader, whose followers probe its links. */
   poll(): SilentPeers | undefined {
     const { id, standing } = this.#raft
     const { leaderId, confState } = standing

@@ -30,11 +30,11 @@ export interface TxnOutcome {
   readonly results: readonly OperationOutcome[]
   /** Whether this transaction created `revision`. */
   readonly hasChanged: boolean
-  /** Completes the previous values of a large deletion. They stay readable until `revision` is compacted. */
+  /** Reads the remaining previous values of a large deletion. Run it before `revision` is compacted. */
   readonly rest?: Sliced | undefined
 }
 
-/** Further previous values are read after `apply`, so that they do not hold up other writes. */
+/** Previous values beyond this size are read after `apply`, so that they do not hold up other writes. */
 const previousBytesMax = 4 * 1024 * 1024
 
 /** `changes` go to the backend and the watchers. Undefined if nothing changed. */
@@ -45,7 +45,7 @@ export interface TxnState {
   readonly leases: { has(id: string): boolean }
 }
 
-/** Limits are configured per member, so enforcing them at apply time could make members diverge. */
+/** Applying uses no limits. They are configured per member, so enforcing them could make members diverge. */
 const noLimits: TxnLimits = {
   operationsMax: Number.POSITIVE_INFINITY,
   operationsInAllMax: Number.POSITIVE_INFINITY,

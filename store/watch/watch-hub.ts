@@ -95,7 +95,7 @@ export class Watcher {
   isProgressPending = false
   /** The last revision reported to the sink. */
   lastSentRevision = 0
-  /** Whether it has received events since the last `sendProgress`. */
+  /** Whether the watcher has received events since the last `sendProgress`. */
   hasNewEvents = false
 
   constructor(options: WatchOptions, sink: WatchSink) {
@@ -244,7 +244,7 @@ export class WatchHub {
     }
   }
 
-  /** Returns the bytes that it has read. */
+  /** Adds a change to its watchers' batches, and returns the number of bytes read for that. */
   #collect(pending: Map<Watcher, PendingBatch>, change: Change, revision: number): number {
     const listeners = this.#byKey.get(change.key)
     if (listeners === undefined && this.#byRange.size === 0) return 0
@@ -286,11 +286,11 @@ export class WatchHub {
   /**
    * Sends one bounded batch to each ready lagging watcher, until `shouldYield` returns true. When a member or
    * an apiserver dies, hundreds of watchers may arrive at once, each thousands of revisions behind. They
-   * share scans: every other scan starts at the oldest cursor, and gathers the watchers that it reaches.
+   * share scans: every second scan starts at the oldest cursor, and gathers the watchers that it reaches.
    */
   pump(shouldYield: () => boolean = () => false): void {
     const { compactRevision } = this.#source()
-    // After a compaction, the rest of its revision may be gone.
+    // Resume an interrupted round, unless a compaction may have removed the rest of its revision.
     const work = this.#round?.compactRevision === compactRevision ? this.#round.work : this.#catchUp()
     this.#round = undefined
     this.#shouldYield = shouldYield

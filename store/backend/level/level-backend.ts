@@ -149,9 +149,9 @@ export function createLevelHost(options: LevelHostOptions): BackendHost {
 }
 
 /**
- * LevelDB 1.20 creates a database without syncing its first MANIFEST, so after a power cut it can find that
- * file empty and refuse to open. It switches to a second one at once, which the first checkpoint makes
- * durable. A database that still uses the first has nothing to keep, and without CURRENT it is created again.
+ * Makes LevelDB create a database again if a power cut may have interrupted its creation. LevelDB 1.20 does
+ * not sync the first MANIFEST, and refuses to open if that file is empty. The first checkpoint makes a second
+ * MANIFEST durable, so a database that still uses the first has nothing to keep.
  */
 function abandonUnfinishedCreation(path: string): void {
   const names = readdirSync(path)
@@ -161,7 +161,7 @@ function abandonUnfinishedCreation(path: string): void {
 
 async function syncDirectory(path: string): Promise<void> {
   const file = await open(path)
-  // Yarn's Plug'n'Play replaces file handles with ones that lack `sync`.
+  // Sync by descriptor, because Yarn's Plug'n'Play replaces file handles with ones that lack `sync`.
   await promisify(fsync)(file.fd).finally(() => file.close())
 }
 
@@ -236,7 +236,7 @@ interface Queued {
   readonly batch: number
   readonly writes: readonly BackendWrite[]
   readonly sizeBytes: number
-  /** Whether its keys are in the overlay. */
+  /** Whether the batch's keys are in the overlay. */
   isOverlaid: boolean
 }
 
@@ -422,7 +422,7 @@ class LevelBackend implements Backend {
     this.#retryLater()
   }
 
-  /** Closing the database ends the work that is still in progress. */
+  /** Reports an error of background work, unless the database was closed, which makes such work fail. */
   #backgroundFailed(error: unknown): void {
     if (!this.#isClosed) this.#events.onFailure(readError(this.#path, error))
   }
@@ -553,7 +553,7 @@ class LevelBackend implements Backend {
     if (this.#isClosed) return
     this.#isClosed = true
     if (!this.#hasFailed) await this.#drain()
-    // What a full disk has kept in the queue is still in the WAL.
+    // Drop the batches that a full disk has kept in the queue. Their entries are still in the WAL.
     this.#queue = []
     this.#retry?.cancel()
     this.#gathering?.cancel()

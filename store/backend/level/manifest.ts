@@ -14,7 +14,7 @@ const headerBytes = 7
 
 /** Files are identified by their numbers. */
 interface Edit {
-  /** Where its first record begins. */
+  /** The offset of the edit's first record in the MANIFEST. */
   readonly offset: number
   readonly added: readonly number[]
   readonly removed: readonly number[]
@@ -34,9 +34,9 @@ export function liveTables(directory: string): readonly string[] {
 }
 
 /**
- * LevelDB writes an edit before it syncs the directory, so a power cut can keep the edit and lose the name of
- * its new table. LevelDB would refuse to open. It deletes the table's sources only after both syncs, so while
- * all of them exist, removing the edit loses nothing.
+ * Removes the last edit if its new table is missing, as LevelDB would refuse to open. LevelDB writes an edit
+ * before it syncs the directory, so a power cut can keep the edit and lose the table's name. LevelDB deletes
+ * the table's sources only after both syncs, so while all of them exist, removing the edit loses nothing.
  */
 export function undoUnfinishedEdit(directory: string): void {
   const { path, edits = [] } = readManifest(directory) ?? {}

@@ -35,7 +35,7 @@ export interface EtcdEndpointOptions {
   readonly onTerm: (term: number) => void
 }
 
-/** The first status request also has to connect. */
+/** Longer than a ping's deadline, because the first status request also has to connect. */
 const identifyTimeoutMs = 1.5 * deadlinesMs.ping
 /** Watch responses can be large: etcd limits them to 1,000 revisions, not by size. */
 const messageBytesMax = 512 * 1024 * 1024
@@ -65,7 +65,7 @@ export class EtcdEndpoint {
         return this.#streams.size > 0 ? silencesMs.watches : undefined
       },
       slowdown: () => platform.clock.slowdown(),
-      // A ping that fails is noticed as silence.
+      // Ignore a failed ping, because the detector notices the missing response.
       ping: () => void this.status(this.#stretchMs(deadlinesMs.call)).catch(() => {}),
       onSuspect: (silentMs) => this.#reset(`${this.name} has not responded for ${Math.round(silentMs)} ms`),
     })
@@ -123,7 +123,7 @@ export class EtcdEndpoint {
     this.#streams.add(finish)
     this.#detector.expect()
     stream.onMessage = (message) => {
-      // Events keep arriving when only the way to the member is cut.
+      // An event is no sign of life during a call: events still arrive if only the other direction is cut.
       if (this.#calls === 0) this.#detector.heard()
       if (this.#streams.has(finish)) handlers.onMessage(message)
     }
@@ -251,7 +251,7 @@ function abortOf(signal: AbortSignal): Promise<never> {
   })
 }
 
-/** etcd does not give this error its own code in every release. */
+/** Whether permission was denied. Some releases of etcd show that only in the error's text. */
 function isRefusal(error: unknown): boolean {
   return (
     error instanceof GrpcError &&

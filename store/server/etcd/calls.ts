@@ -126,7 +126,7 @@ export function credentialsOf({ metadata, peer }: GrpcServerCall): Credentials {
 const selfChecked =
   /^\/(etcdserverpb\.(KV|Watch|Lease|Auth)|v3lockpb\.Lock|v3electionpb\.Election|grpc\.health\.v1\.Health)\//
 
-/** Methods of the other services require root unless they are listed here. */
+/** Overrides by method. Any other method requires root, unless its service is `selfChecked`. */
 const rights: Readonly<Record<string, MethodAccess>> = {
   '/etcdserverpb.KV/Compact': 'root',
   '/etcdserverpb.Maintenance/Status': 'user',

@@ -26,7 +26,7 @@ import { clusterVersion, etcdVersion } from './version.ts'
 const actions = { GET: 'get', ACTIVATE: 'activate', DEACTIVATE: 'deactivate', UNKNOWN: 'get' } as const
 const alarms = { NONE: 'none', NOSPACE: 'nospace', CORRUPT: 'corrupt', UNKNOWN: 'none' } as const
 const alarmNames = { none: 'NONE', nospace: 'NOSPACE', corrupt: 'CORRUPT' } as const
-/** etcd's hash begins with the name of its bucket. Clients need both fields, and JSON would omit a zero. */
+/** Reported in place of a zero hash, which JSON would omit. etcd's hash begins with its bucket's name. */
 const emptyHash = crc32c(Buffer.from('key'))
 const neverCompacted = -1
 

@@ -140,7 +140,7 @@ export class Replies {
     }
   }
 
-  /** Other responses are encoded meanwhile, so the unfinished one keeps the writer for itself. */
+  /** Yields partway through a response. Responses that are encoded meanwhile get another writer. */
   *#pause(): Sliced {
     const own = this.#writer
     this.#writer = new ProtoWriter(slabBytes)

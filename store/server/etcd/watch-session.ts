@@ -41,7 +41,7 @@ class WatchSession {
   readonly #call: GrpcServerCall
   readonly #context: EtcdContext
   readonly #entries = new Map<string, Entry>()
-  /** Responses are sent in order, so they wait while a large one is encoded. */
+  /** Responses that wait for an earlier, large one to be encoded, so that all are sent in order. */
   readonly #unsent: (Sliced | Uint8Array)[] = []
   #nextId = 0
   #isProgressPending = false

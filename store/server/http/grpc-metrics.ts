@@ -12,7 +12,7 @@ interface Counts {
   started: number
   received: number
   sent: number
-  /** By code. */
+  /** The number of finished calls, by gRPC status code. */
   readonly handled: Map<number, number>
 }
 

@@ -7,7 +7,7 @@ const sessionsMax = 10_000
 
 export interface NativeServer {
   accept(connection: FrameConnection): void
-  /** Tells all clients that this member has stopped responding to the leader. */
+  /** Tells all clients that the member with `memberId` has stopped responding to the leader. */
   announceSilence(memberId: string): void
   /** Flushes pending responses and closes all sessions. */
   close(): void
