@@ -33,7 +33,7 @@ const exceptions: Readonly<Record<string, string | undefined>> = {
   'service-cidr-controller': 'service-cidrs-controller',
   'service-lb-controller': 'service-controller',
   'serviceaccount-controller': 'service-account-controller',
-  // It issues ServiceAccount tokens, so it cannot depend on one.
+  // This controller issues ServiceAccount tokens, so it cannot depend on one.
   'serviceaccount-token-controller': undefined,
   'taint-eviction-controller': 'node-controller',
   'token-cleaner-controller': 'token-cleaner',

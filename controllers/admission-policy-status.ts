@@ -68,7 +68,7 @@ export const admissionPolicyStatusController: Controller = {
   },
 }
 
-/** Each generation is checked only once, so it must be checked against the CRDs that exist. */
+/** Confirms the CRD cache before the type check, because each generation is checked only once. */
 async function reconcile(context: ControllerContext, policy: ValidatingAdmissionPolicy): Promise<void> {
   const definitions = context.read(customResourceDefinitions).list()
   const resource = context.confirm()?.client.resource(validatingAdmissionPolicies)

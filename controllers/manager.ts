@@ -70,7 +70,8 @@ export async function startControllerManager(
   }
   const running = (): RunningContext | undefined => (latest?.term.hasBegun ? latest.context : undefined)
   const { client, identity, leaderElection: settings, isOnlyReplica: isAlone } = config
-  // A new term restarts the controllers that do work, and cures nothing if the stored data is at fault.
+  // Resign only if many controllers are stalled. A new term also restarts those that work, and cures nothing
+  // if the stored data is at fault.
   const obstacle = (): string | undefined => {
     const stalls = [...(running()?.stalls('broken').values() ?? [])]
     return stalls.length >= chosen.length * stalledShareMax ? stalls[0] : undefined

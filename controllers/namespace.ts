@@ -184,7 +184,7 @@ async function deleteContent(context: ConfirmedContext, namespace: string): Prom
     ...namespacedContent(commonKinds).filter(({ resource }) => resource !== 'pods'),
     ...resources.filter(({ namespaced, verbs }) => namespaced && verbs.includes('deletecollection')),
   ]
-  // A cluster with operators has hundreds of kinds, and nearly all are empty here.
+  // Delete concurrently, because a cluster with operators has hundreds of kinds, nearly all empty here.
   const errors = await inBatches(rest, (resource: Resource) =>
     deleteCollection(context, resource, namespace, remains),
   )
@@ -192,7 +192,7 @@ async function deleteContent(context: ConfirmedContext, namespace: string): Prom
   return { ...remains, failures: remains.failures.toSorted(), unknown }
 }
 
-/** The apiserver's default limit for a request. It deletes the objects one by one. */
+/** The apiserver's default limit for a request. A collection's objects are deleted one by one. */
 const collectionTimeoutMs = 60_000
 
 interface MutableRemains {

@@ -33,7 +33,7 @@ import { isSameStatus } from './framework/status.ts'
 
 export interface ObservedReplicaSet {
   readonly replicaSet: ReplicaSet
-  /** The active pods that it owns. */
+  /** The active pods that the ReplicaSet owns. */
   readonly pods: readonly Pod[]
   /**
    * The active pods of all ReplicaSets with the same owner. Their distribution affects the deletion order.
@@ -154,7 +154,7 @@ async function reconcile<O extends Reported>(
         : await deletePods(confirmed, owner, action.pods)
   }
   const computed = replicaSetStatus(observed, failure, context.now())
-  // A reconcile that has to wait does not learn whether a failure is over.
+  // Keep the conditions while waiting, because such a reconcile does not learn whether a failure is over.
   const status = waitMs === undefined ? computed : { ...computed, conditions: stored?.conditions }
   if (!isSameStatus(status, stored)) await context.reportStatus(kind.resource, { ...object, status })
   throwIfFailed(failure)

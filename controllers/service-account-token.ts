@@ -94,7 +94,7 @@ async function reconcile(context: ControllerContext, privateKey: string, secret:
     return signJwt(crypto, { method, privateKey, keyId: keyIdOf(crypto, publicKey) }, claims)
   }
   const action = planTokenSecret({ secret, account, rootCa: context.config.rootCa, sign })
-  // A token for an account that has just been replaced would be deleted with its Secret.
+  // Confirm an update too, because a Secret with the token of a replaced account would be deleted.
   const confirmed = action.type === 'none' ? undefined : context.confirm()
   if (confirmed && action.type === 'update') await confirmed.publish(secrets, action.secret)
   else if (confirmed) await unlessChanged(confirmed.delete(secrets, secret))

@@ -50,11 +50,9 @@ export function evictionMs(
   return earliest
 }
 
-/**
- * As in Kubernetes, a toleration counts from when the controller first saw the taint: that is `timeAdded`.
- */
+/** A taint whose `timeAdded` is when this controller first saw it. Tolerations count from then. */
 interface SeenTaint extends Taint {
-  /** The taint's own time, if an earlier leader may have seen it. */
+  /** The `timeAdded` in the Node, if an earlier leader may have seen the taint. */
   readonly inheritedAt?: string | undefined
 }
 
@@ -72,7 +70,7 @@ export const taintEvictionController: Controller = {
   start: (setup) => {
     watchPodsByNode(setup)
     const tainted: TaintsByNode = new Map()
-    // A reconcile could miss that a taint was removed and added again, which restarts the tolerations.
+    // Use handlers: a reconcile could miss that a taint was removed and added, which restarts tolerations.
     const noteTaints = (node: Node, isInherited: boolean): void => {
       const taints = datedTaints(node, tainted.get(keyOf(node)) ?? [], { now: setup.now(), isInherited })
       if (taints.length === 0) tainted.delete(keyOf(node))
@@ -107,7 +105,10 @@ function datedTaints(
     })
 }
 
-/** Leaders can change within seconds here, and each must not restart the pod's toleration. */
+/**
+ * When to evict the pod. An inherited taint counts from its stored time, because leaders can change within
+ * seconds here, and each new one must not restart the pod's toleration.
+ */
 function dueMs(pod: Pod, taints: readonly SeenTaint[], nowMs: number): number | undefined {
   const times = taints.flatMap((taint) => {
     const bySight = evictionMs(pod, [taint], nowMs)
@@ -169,7 +170,7 @@ export async function evictPod(
 ): Promise<boolean> {
   const { name, namespace, deletionTimestamp } = pod.metadata
   const reason = `DeletionBy${manager}`
-  // An earlier leader has evicted it.
+  // An earlier leader has already evicted the pod.
   if (deletionTimestamp && findCondition(pod.status?.conditions, 'DisruptionTarget')?.reason === reason)
     return true
   const message = `Marking for deletion Pod ${namespace}/${name}`

@@ -35,7 +35,7 @@ import type { Reading } from './proposal.ts'
 const syncPeriodMs = 15_000
 const component = 'horizontal-pod-autoscaler'
 
-/** By the key of the HPA, its target's selector, which shows if two HPAs control the same pods. */
+/** The selector of each HPA's target, by the HPA's key. They show if two HPAs control the same pods. */
 type Selectors = Map<string, string>
 
 const noHistory = (): { history?: ScaleHistory } => ({})
@@ -47,7 +47,7 @@ export const horizontalPodAutoscalerController: Controller = {
     setup.watch(podResource)
     setup.reconcileEach(horizontalPodAutoscalers, {
       name: 'horizontalpodautoscaler',
-      // Each reconcile adds a recommendation, so neither the status nor the pods may cause one.
+      // Only a change of the spec wakes an HPA early, because each reconcile adds a recommendation.
       only: ({ spec }) => spec,
       reconcile: (context, autoscaler) => reconcile({ context, selectors, autoscaler }),
     })

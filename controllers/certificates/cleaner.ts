@@ -12,7 +12,7 @@ import { unlessChanged } from '../framework/errors.ts'
 const hourMs = 3_600_000
 const pendingMsMax = 24 * hourMs
 
-/** True if it was decided an hour ago, has been pending for a day, or its certificate has expired. Pure. */
+/** Whether a CSR was decided an hour ago, has been pending for a day, or has an expired certificate. */
 export function isOver({ metadata, status }: CertificateSigningRequest, nowMs: number): boolean {
   const { conditions = [], certificate } = status ?? {}
   const isOld = (type: string) =>

@@ -120,7 +120,7 @@ class LocalBalancers implements LoadBalancers {
     setup.every('load-balancer-health', healthPeriodMs, async () => {
       const nodes = [...new Set([...this.#balancers.values()].flatMap((balancer) => balancer.nodes))]
       const silences = await Promise.all(nodes.map(async (node) => nodes.length > 1 && this.#isSilent(node)))
-      // If none responds, the fault is more likely here.
+      // If no node responds, exclude none, because the fault is more likely on this host.
       this.#silentNodes = silences.includes(false) ? nodes.filter((_, at) => silences[at]) : []
       for (const balancer of this.#balancers.values()) await this.#route(balancer)
     })
@@ -201,7 +201,7 @@ class LocalBalancers implements LoadBalancers {
     }
   }
 
-  /** A node that refuses the connection has only lost its proxy, and its rules still forward. */
+  /** Whether a node does not respond. One that refuses has only lost its proxy, and still forwards. */
   async #isSilent(host: string): Promise<boolean> {
     const address = { host, port: proxyHealthPort }
     try {

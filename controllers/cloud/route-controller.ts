@@ -13,7 +13,7 @@ export function routeController(routes: Routes): Controller {
   return {
     name: 'node-route-controller',
     start: (setup) => {
-      // The provider's list does not say whose a route is, so those of deleted nodes must be remembered.
+      // Remember the routes of deleted nodes, because the provider's list does not name a route's node.
       const gone = new Map<string, Route>()
       setup
         .watch(nodes)

@@ -67,7 +67,7 @@ function isOurs({ metadata }: Service): boolean {
   return (metadata.finalizers ?? []).includes(cleanupFinalizer)
 }
 
-/** Every node reports its status regularly, which must not cause a call to the cloud. */
+/** The parts of a Node that affect load balancers. Its regular status reports must not call the cloud. */
 function balancingFacts(node: Node): unknown {
   return [isNodeReady(node), isBalancerNode(node), node.status?.addresses]
 }

@@ -31,8 +31,8 @@ export interface Due {
 }
 
 /**
- * As in cron(8): after a smaller step back, the times that repeat are skipped. A larger one is a correction,
- * and the schedule goes on from the new time.
+ * As in cron(8), the times that repeat after the clock steps back are skipped. A step larger than this is a
+ * correction, and the schedule goes on from the new time.
  */
 const clockCorrectionMs = 3 * 3_600_000
 

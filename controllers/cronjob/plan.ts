@@ -19,7 +19,7 @@ import { dueRun, missedMax, type Schedule } from './due.ts'
 
 export interface ObservedCronJob {
   readonly cronJob: CronJob
-  /** The Jobs that it controls. */
+  /** The Jobs that the CronJob controls. */
   readonly jobs: readonly Job[]
   /** The uids of active Jobs that no longer exist. */
   readonly missing: ReadonlySet<string>
@@ -208,7 +208,7 @@ function account(
   return { status: { ...cronJob.status, active, lastSuccessfulTime }, events }
 }
 
-/** A Job that is deleted as soon as it has finished gets no such Event. */
+/** The Event for a finished Job. A Job that is deleted as soon as it has finished gets none. */
 export function completionEvent({ metadata, status }: Job): CronEvent {
   const condition = isConditionTrue(status?.conditions, 'Complete') ? 'Complete' : 'Failed'
   return {

@@ -58,7 +58,7 @@ async function reconcile(context: ControllerContext, set: DaemonSet): Promise<Re
   const { clock } = context.platform
   const plan = planDaemonSet({
     set,
-    // Every node reports its status regularly, and each reconcile takes time in proportion to all nodes.
+    // Wake only if a node's fit changes. Nodes report their status regularly, and a reconcile reads all.
     nodes: context
       .read(nodeResource)
       .only((node) => [node.metadata.uid, fitOf(set, node)])
@@ -90,7 +90,10 @@ async function reconcile(context: ControllerContext, set: DaemonSet): Promise<Re
   return { requeueAfterMs: delaysMs.length > 0 ? Math.min(...delaysMs) : undefined }
 }
 
-/** The status counts nodes, so during a surge it hides a new pod that is ready but not yet available. */
+/**
+ * When to requeue for `minReadySeconds`. This counts pods, because the status counts nodes, and during a
+ * surge hides a new pod that is ready but not yet available.
+ */
 export function untilAllAvailableMs(
   pods: readonly Pod[],
   minReadySeconds: number,

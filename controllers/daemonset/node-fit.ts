@@ -36,7 +36,7 @@ function withDaemonTolerations(spec: PodSpec): PodSpec {
     ...daemonTolerations,
     ...(spec.hostNetwork ? [taint('network-unavailable', 'NoSchedule')] : []),
   ]
-  // One that the template limits with `tolerationSeconds` becomes unlimited.
+  // If the template has a wanted toleration with `tolerationSeconds`, that limit is removed.
   const widened = own.map(
     (known) => wanted.find((one) => deepEqual(one, { ...known, tolerationSeconds: undefined })) ?? known,
   )

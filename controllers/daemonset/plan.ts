@@ -27,7 +27,7 @@ import { fitOf, generationLabel, type NodeFit, targetNode } from './node-fit.ts'
 export interface ObservedDaemonSet {
   readonly set: DaemonSet
   readonly nodes: readonly Node[]
-  /** The pods that it controls, including terminating ones. */
+  /** The pods that the DaemonSet controls, including terminating ones. */
   readonly pods: readonly Pod[]
   /** The hash of the current revision. */
   readonly hash: string
@@ -155,14 +155,14 @@ function surplusOf(observed: ObservedDaemonSet, oldestFirst: readonly Pod[]): re
 }
 
 /**
- * Whether an outdated pod may be deleted although no working pod takes its place. Releases that did not set
- * this label kept such pods, and upgrading a cluster must not end them.
+ * Whether an outdated pod may be deleted although no working pod takes its place. A pod without the label is
+ * from a release that kept such pods, and upgrading a cluster must not delete it.
  */
 function mayGoUnreplaced(pod: Pod): boolean {
   return pod.metadata.labels?.[generationLabel] !== undefined
 }
 
-/** The generation keeps a pod current when a name collision gives the same template another hash. */
+/** Whether a pod has the current template. The generation shows that if a collision changed the hash. */
 function isUpdated({ set, hash }: ObservedDaemonSet, { metadata: { labels } }: Pod): boolean {
   const generation = set.metadata.annotations?.[templateGeneration]
   return (

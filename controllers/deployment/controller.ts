@@ -55,7 +55,7 @@ async function reconcile(
     hasRunningPods: (uid) => !context.read(podResource).byIndex(controllerIndex, uid).every(isPodTerminal),
     nowMs: context.nowMs(),
   })
-  // The ReplicaSet controller turns each new size into pods, so even scaling cannot be taken back.
+  // Even scaling needs confirmation, because the ReplicaSet controller turns each new size into pods.
   const confirmed = plan.actions.length > 0 ? context.confirm() : undefined
   if (confirmed) await execute(confirmed, deployment, plan)
   else if (plan.actions.length === 0) await writeStatus(context, deployment, plan.status)
@@ -112,7 +112,7 @@ async function perform(
       await context.client.resource(replicaSets, namespace).update(action.replicaSet)
       return action.scaled && recordScale(context, deployment, action.replicaSet, action.scaled)
     case 'delete-replica-set':
-      // The plan deletes only a ReplicaSet that it was given.
+      // The plan deletes only observed ReplicaSets, so this one has a uid and a resourceVersion.
       return ignoreNotFound(context.delete(replicaSets, trusted(action.replicaSet)))
     case 'annotate': {
       // Patch through the status subresource, so that the annotation does not increment the generation.

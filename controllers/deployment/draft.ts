@@ -39,7 +39,7 @@ export interface DeploymentPlan {
 
 export interface ObservedDeployment {
   readonly deployment: Deployment
-  /** The ReplicaSets that it controls, in any order. */
+  /** The ReplicaSets that the Deployment controls, in any order. */
   readonly replicaSets: readonly Identified<ReplicaSet>[]
   /** Whether the ReplicaSet with this uid has any non-terminal pod. */
   readonly hasRunningPods: (uid: string) => boolean
@@ -48,9 +48,9 @@ export interface ObservedDeployment {
 
 export interface Draft {
   readonly deployment: Deployment
-  /** Sets with another template, oldest first. */
+  /** The ReplicaSets with another template, oldest first. */
   old: ReplicaSet[]
-  /** The set with the Deployment's template. */
+  /** The ReplicaSet with the Deployment's template, which upstream calls the new one. */
   current: ReplicaSet | undefined
   readonly actions: DeploymentAction[]
   /** The deployment's conditions as the plan changes them. */
@@ -130,7 +130,7 @@ export function isSameTemplate(a: PodTemplateSpec | undefined, b: PodTemplateSpe
 
 const resourceLists = new Set(['limits', 'requests', 'overhead'])
 
-/** A Deployment stored before 0.3.0 may hold `62500u`, which the apiserver rounds in a new ReplicaSet. */
+/** Rounds quantities as the apiserver does. A Deployment stored before 0.3.0 may still hold `62500u`. */
 function withRoundedAmounts(value: unknown, field = ''): unknown {
   if (isArray(value)) return value.map((item) => withRoundedAmounts(item))
   if (!isObject(value)) return value

@@ -129,7 +129,7 @@ async function reconcileClaim(context: ControllerContext, claim: ResourceClaim):
     finalizers.includes(claimFinalizer) &&
     reservedFor.length === 0 &&
     (consumers.length > 0 || deletionTimestamp !== undefined)
-  // The garbage collector removes the claims of a deleted pod, but a finished one may be kept for long.
+  // Delete a finished pod's claims here. The garbage collector would wait for the pod's deletion.
   const owner =
     claim.metadata.annotations?.[podClaimAnnotation] === undefined ? undefined : controllerOf(claim)
   const ownerPod = owner && podOf(owner)

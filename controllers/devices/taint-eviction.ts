@@ -53,7 +53,7 @@ function resultsOf({ status }: ResourceClaim): readonly DeviceRequestAllocationR
   return status?.allocation?.devices?.results ?? []
 }
 
-/** According to the newest generation of the device's pool. */
+/** The taints of an allocated device, according to the newest generation of its pool. */
 function taintsOf(
   slices: CacheView<ResourceSlice>,
   { driver, pool, device }: DeviceRequestAllocationResult,

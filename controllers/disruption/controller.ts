@@ -36,7 +36,7 @@ async function reconcile(
   const scales = await scalesFor(context, budget, pods)
   const scaleOf = (pod: Pod) => scales.get(controllerOf(pod)?.uid ?? '')
   const plan = planBudget({ budget, pods, scaleOf, nowMs: context.nowMs() })
-  // The apiserver evicts pods according to this status.
+  // The status needs confirmation, because the apiserver evicts pods according to it.
   const isSame = deepEqual(plan.status, budget.status)
   const resource = isSame ? undefined : context.confirm()?.client.resource(podDisruptionBudgets, namespace)
   if (!isSame && !resource) return

@@ -23,7 +23,7 @@ export interface OwnerScale {
 
 export interface ObservedBudget {
   readonly budget: PodDisruptionBudget
-  /** The pods that it selects. */
+  /** The pods that the budget selects. */
   readonly pods: readonly Pod[]
   /** Returns the scale of the workload that controls a pod, or undefined if it has none. */
   readonly scaleOf: (pod: Pod) => OwnerScale | undefined
@@ -82,10 +82,10 @@ const unmanaged = {
     'Some selected pods have no controller, so they are not expected. Only an integer ".spec.minAvailable" accounts for them',
 }
 
-/** Keeps the last counts and the generation that they belong to. */
+/** The plan if a scale is unknown. It keeps the last counts and the generation that they belong to. */
 function planUnknown({ budget, pods, scaleOf, nowMs }: ObservedBudget): BudgetPlan {
   const { conditions, observedGeneration } = budget.status ?? {}
-  // The order of a cache differs between leaders, and the message must not.
+  // Sort the names, so that the message does not depend on the order of a leader's cache.
   const [name] = pods
     .filter((pod) => controllerOf(pod) && !scaleOf(pod))
     .map(({ metadata }) => metadata.name)
@@ -144,7 +144,7 @@ function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
     const at = disrupted[name]
     if (at === undefined || isPodTerminating(pod)) continue
     const endMs = (parseTime(at) ?? 0) + disruptedTimeoutMs
-    // A time far in the future shows that the clock has been set back.
+    // An entry far in the future has expired too, because it shows that the clock has been set back.
     if (endMs < nowMs || endMs - nowMs > 2 * disruptedTimeoutMs) {
       overdue.push(name)
       continue

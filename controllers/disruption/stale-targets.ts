@@ -19,7 +19,7 @@ export function resetStaleTargets(setup: ControllerSetup): void {
   setup.reconcileEach(pods, { name: 'stale-disruption', when, workers: 1, reconcile })
 }
 
-/** Undefined if it never becomes stale, as when the kubelet terminates a pod without deleting it. */
+/** When the condition becomes stale. Undefined if never, as when the kubelet ends an undeleted pod. */
 function staleAtMs(pod: Pod): number | undefined {
   const target = findCondition(pod.status?.conditions, 'DisruptionTarget')
   if (target?.status !== 'True' || target.reason === 'TerminationByKubelet') return undefined

@@ -38,7 +38,7 @@ export const endpointsController: Controller = {
   name: 'endpoints-controller',
   start: (setup) => {
     setup.watch(podResource)
-    // Other Endpoints without a Service belong to the user, unless that Service has just been deleted.
+    // Endpoints that a user created get no key of their own, so only their Service's deletion removes them.
     const sources = [setup.keysOf(services), setup.keysOf(endpoints, { when: isProvisionedHere })]
     setup.reconcileKeys({ name: 'endpoints', sources, reconcile: reconcileEndpoints })
   },
@@ -63,7 +63,7 @@ function backendsOf(context: ControllerContext, { metadata, spec }: Service): re
   return context.read(podResource).list(metadata.namespace, isSelected)
 }
 
-/** Every node reports its status regularly, which must not cause a reconcile of all Services. */
+/** The only part of a Node that slices depend on. Its status reports must not reconcile all Services. */
 const zoneOf = ({ metadata }: Node): string => metadata.labels?.[zoneLabel] ?? ''
 
 async function reconcileSlices(context: ControllerContext, service: Service): Promise<void> {

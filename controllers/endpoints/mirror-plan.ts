@@ -28,7 +28,7 @@ export interface ObservedEndpoints {
   readonly endpoints: Endpoints | undefined
   /** The Service of the same name. */
   readonly service: Service | undefined
-  /** The slices that mirror it so far. */
+  /** The slices that mirror the Endpoints so far. */
   readonly slices: readonly EndpointSlice[]
 }
 
@@ -66,7 +66,7 @@ export function planMirror({ endpoints, service, slices }: ObservedEndpoints): S
   return {
     // A foreground deletion might never end if each deleted slice were replaced.
     create: endpoints.metadata.deletionTimestamp ? [] : plans.flatMap((plan) => plan.create),
-    // As in Kubernetes, a rewritten slice has only its name.
+    // As in Kubernetes, an updated slice loses its `generateName`.
     update: plans
       .flatMap((plan) => plan.update)
       .map((slice) => withValueAt(slice, ['metadata', 'generateName'], undefined)),

@@ -25,7 +25,7 @@ export interface ObservedService {
   readonly service: Service
   /** Pods that the Service selects. */
   readonly pods: readonly Pod[]
-  /** Its slices that this controller manages. */
+  /** The Service's slices that this controller manages. */
   readonly slices: readonly EndpointSlice[]
   readonly node: (name: string) => Node | undefined
   readonly nodes: () => readonly Node[]

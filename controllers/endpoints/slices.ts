@@ -128,7 +128,7 @@ function takeKnown(slice: EndpointSlice, wanted: Map<string, Endpoint>): Endpoin
   })
 }
 
-/** Pods on the host's network share an address. */
+/** The key includes the pod's name, because pods on the host's network share an address. */
 function keyOfEndpoint({ addresses, targetRef }: Endpoint): string {
   return `${addresses[0]} ${targetRef?.name}`
 }
@@ -167,7 +167,10 @@ function sliceWith(
   }
 }
 
-/** Reserves a group's first unused name. With shared names, a stale cache could give a group two of them. */
+/**
+ * Reserves a group's first unused name. Each group has its own sequence of names, or else a stale cache could
+ * make two reconciles create the same slice under different names.
+ */
 function freeName(owner: SliceOwner, group: readonly unknown[], names: Set<string | undefined>): string {
   for (let ordinal = 0; ; ordinal += 1) {
     const suffix = hashOf([owner.uid, group, ordinal]).slice(0, 5)

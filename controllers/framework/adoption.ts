@@ -124,8 +124,9 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
 }
 
 /**
- * An orphan can be newer than the barrier, and be an orphan because this very owner has been deleted since.
- * The garbage collector would delete it after an adoption (Kubernetes issue 42639).
+ * Reads the owner again, because the cached orphan can be newer than `confirm`, and be an orphan because this
+ * very owner has been deleted since. The garbage collector would delete it after an adoption (Kubernetes
+ * issue 42639).
  */
 async function canAdopt<O extends ApiObject, T extends ApiObject>(
   { client }: ControllerContext,

@@ -51,9 +51,9 @@ export interface RunningContext {
 
 /** What one controller has asked for during its setup. */
 interface Registration extends Omit<Controller, 'start'> {
-  /** The caches that it waits for. */
+  /** The caches that the controller waits for. */
   readonly caches: Set<Syncing>
-  /** Those that it has declared while it was running. */
+  /** The caches that it has declared while it was running. */
   readonly lateCaches: Set<Syncing>
   readonly starters: (() => void)[]
   readonly queues: WorkQueue[]
@@ -147,7 +147,10 @@ function trackedCaches(informers: Informers): CacheOf {
   }
 }
 
-/** Nothing has waited for any other cache, and an empty one would look as if all its objects were deleted. */
+/**
+ * Restricts a controller to the caches that it has declared. Nothing has waited for any other cache, and an
+ * empty one would look as if all its objects were deleted.
+ */
 function declaredCaches({ name, caches, lateCaches }: Registration, cacheOf: CacheOf): CacheOf {
   return (resource, scope) => {
     const cache = cacheOf(resource, scope)

@@ -32,7 +32,7 @@ export interface Controller {
   readonly name: string
   /** The controller runs only if this feature gate is on. */
   readonly gate?: Gate
-  /** It calls storage drivers or a cloud, which cannot be fenced, so it starts only in an exclusive term. */
+  /** Set if it calls storage drivers or a cloud. It then starts at `LeaderTerm.exclusiveFromMs`. */
   readonly callsOutside?: boolean
   /**
    * This also runs in a standby, so it must send no request. Reconciles begin once the replica leads and the
@@ -90,14 +90,18 @@ export interface ControllerContext extends ControllerEnvironment, ReversibleWrit
   /**
    * Returns the context for irreversible actions, if the caches that were read include every write that
    * preceded this reconcile. Otherwise the reconcile must return without that action. The framework then
-   * updates those caches and runs it again at once, so do what must not be repeated after this call.
+   * updates those caches and runs the reconcile again at once, so anything that must not be repeated belongs
+   * after this call.
    */
   confirm(): ConfirmedContext | undefined
-  /** State that is kept between the reconciles of this object or key. `create` also identifies it. */
+  /**
+   * State that is kept between the reconciles of this object or key. The function `create` is also the
+   * state's key, so pass the same function each time.
+   */
   memory<M>(create: () => M): M
 }
 
-/** A write through it fails an assertion if a further cache was read after `confirm`. */
+/** The context that `confirm` returns. Its writes fail an assertion if a further cache was read since. */
 export type ConfirmedContext = Omit<ControllerContext, 'client'> & ConfirmedWrites
 
 /**
@@ -124,15 +128,15 @@ interface Reconciler<Subject> {
 export interface ObjectReconciler<T> extends Reconciler<T>, Omit<KeyOptions<T>, 'keys'> {}
 
 export interface KeyReconciler extends Reconciler<string> {
-  /** The reads and the memory of a key are kept while one of these has the key. */
+  /** The reads and the memory of a key are kept while one of these sources has the key. */
   readonly sources: readonly KeySource[]
 }
 
 export interface KeyOptions<T> {
   readonly scope?: InformerScope | undefined
-  /** Default: `namespace/name`. */
+  /** The keys that an object stands for. Default: `namespace/name`. */
   readonly keys?: ((object: T) => readonly string[]) | undefined
-  /** Other objects are ignored, and cost no memory. */
+  /** Objects that fail this test are ignored, and cost no memory. */
   readonly when?: ((object: T) => boolean) | undefined
   /** An update counts only if this part of the object differs. */
   readonly only?: ((object: T) => unknown) | undefined

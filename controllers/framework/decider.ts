@@ -47,8 +47,8 @@ export interface KeyState {
 type Confirmable = Pick<SharedInformer<unknown>, 'current'>
 
 /**
- * If a new object is deleted again while the watch is broken, the informer's new list shows neither change,
- * so nothing would wake its creator.
+ * A reconcile that has created an object runs again after this long. If the object is deleted while the watch
+ * is broken, the informer's new list shows neither change, so nothing else would wake its creator.
  */
 const afterCreateMs = 30_000
 

@@ -35,7 +35,7 @@ export function keySource<T extends ApiObject>(
   }
 }
 
-/** Looks up the object of each key. `source` wakes the key for that object, so the read need not. */
+/** Looks up each key's object. The read wakes nothing, because `source` already queues its changes. */
 export function byObjectKey<T extends ApiObject>(
   resource: Resource<T>,
   { reconcile, scope, when, ...reconciler }: ObjectReconciler<Persisted<T>>,

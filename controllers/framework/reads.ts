@@ -125,7 +125,7 @@ function groupingBy<T>(namesOf: IndexFunction<T>): Grouping<T> {
 function record<T>({ reads }: Grouping<T>, name: string, read: Read<T>): void {
   const known = reads.get(name) ?? []
   const last = known.at(-1)
-  // A plan may look up the same node for each of a thousand pods.
+  // Skip a repeated read, because a plan may look up the same node for each of a thousand pods.
   if (last?.reader === read.reader && last.where === read.where && last.part === read.part) return
   known.push(read)
   reads.set(name, known)

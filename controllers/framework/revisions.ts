@@ -77,7 +77,7 @@ export async function syncHistory<O extends Unsaved<DaemonSet | StatefulSet>>(
   const template = owner.spec?.template
   const plan = planHistory({ owner, resource, template, collisionCount, revisions: known, features })
   if (plan.type === 'keep' || plan.type === 'skip') return { known, latest: plan.revision }
-  // An earlier owner of the same name leaves its revision until the garbage collector deletes it.
+  // The name may be taken: an earlier owner of this name leaves its revision until it is collected.
   const holder =
     plan.type === 'create'
       ? context.read(controllerRevisions).get(namespace, plan.revision.metadata.name)

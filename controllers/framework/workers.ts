@@ -19,7 +19,7 @@ import { KeyRateLimiter } from './key-rate-limiter.ts'
 import { Reader } from './reads.ts'
 
 const workersDefault = 5
-/** A task with a longer period waits for objects to age, and not for them to change. */
+/** A task with a shorter period polls for changes. One with a longer period waits for objects to age. */
 const pollPeriodMsMax = 60_000
 
 export interface LoopOptions extends DeciderOptions {
@@ -31,7 +31,7 @@ export interface LoopOptions extends DeciderOptions {
 }
 
 interface QueuedKey extends KeyState {
-  /** What `memory` is about. A new object with the same name does not inherit it. */
+  /** The `KeySource.find` value that `memory` belongs to. A new object of the same name starts afresh. */
   subject: string | undefined
 }
 

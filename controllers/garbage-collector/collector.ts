@@ -18,7 +18,7 @@ export interface Collector {
   readonly deletions: WorkQueue
   readonly orphans: WorkQueue
   readonly found: FoundKinds
-  /** The owners in foreground deletion for which the graph covers every kind that existed when it began. */
+  /** The owners in foreground deletion for which the graph has every kind that existed when that began. */
   readonly covered: WeakSet<GraphNode>
   readonly listDependents: (namespace: string | undefined) => Promise<Dependents>
   /**
@@ -27,7 +27,7 @@ export interface Collector {
   readonly listReferences: (namespace: string | undefined) => Promise<readonly OwnerReference[]>
 }
 
-/** As upstream. A change of a CRD or an APIService causes a discovery at once, and another after a delay. */
+/** The discovery interval, as upstream. A change of a CRD or an APIService also causes a discovery. */
 export const discoveryMs = 30_000
 
 /** If the kind is unknown, `uid` is requeued once it is discovered. */

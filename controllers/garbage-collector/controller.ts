@@ -55,16 +55,16 @@ import { type Collector, discoveryMs, kindOf, warn } from './collector.ts'
 import { removeFinalizer, removeOwners, type Target, unblockOwners } from './metadata-patches.ts'
 import { followOrphanedOwners, orphan } from './orphaning.ts'
 
-/** The other kinds share the informers of their controllers, or are small. */
+/** Only the metadata of these kinds is cached. The others are small, or share a controller's informer. */
 const bulkyKinds = new Set(['Secret', 'ConfigMap', 'CustomResourceDefinition'])
 const cachedKinds = collectedKinds(commonKinds).map((kind) => ({
   kind,
   scope: { isMetadataOnly: bulkyKinds.has(kind.kind) },
 }))
 const workers = 20
-/** Another apiserver may serve a kind later than the one that has reported it. */
+/** The delay of a second discovery, because another apiserver may serve a new kind later. */
 const rediscoveryMs = 2000
-/** A live read has found an object that the graph lacks. Its deletion may go unseen too. */
+/** Retries after a live read finds an object that the graph lacks, whose deletion may go unseen too. */
 const afterGraphMiss: ReconcileResult = { requeueAfterMs: 5000 }
 
 export const garbageCollectorController: Controller = {
@@ -147,7 +147,7 @@ async function collect(
   const { identity } = node
   const live = await readLive(context.client, kind, identity)
   if (!live) {
-    // Meanwhile the object may have been observed, under another name than a wrong reference gave it.
+    // Keep the node if the real object has been observed meanwhile, under a name other than the reference's.
     const current = graph.get(uid)
     if (current && isSameIdentity(current.identity, identity)) removeNode(collector, uid)
     return
@@ -163,7 +163,7 @@ async function collect(
   for (const reference of live.metadata.ownerReferences ?? []) {
     owners.push({ reference, state: await readOwnerState(context, collector, { kind, live }, reference) })
   }
-  // The object's own dependents decide whether a foreground deletion cascades.
+  // Wait for all kinds, because the object's own dependents decide whether a foreground deletion cascades.
   for (const { reference } of owners.filter(({ state }) => state === 'waiting')) {
     const delay = await coverKinds(context, collector, graph.get(reference.uid), uid)
     if (delay) return delay

@@ -34,7 +34,7 @@ export interface GraphNode {
   readonly isDeleting: boolean
   /** In foreground deletion. */
   readonly isWaiting: boolean
-  /** It is being deleted, and still has the orphan finalizer. */
+  /** Being deleted, and still has the orphan finalizer. */
   readonly isOrphaning: boolean
 }
 
@@ -89,7 +89,7 @@ export class OwnerGraph {
     const isDeleting = deletionTimestamp !== undefined
     const isWaiting = isDeleting && finalizers.includes(foregroundFinalizer)
     const isOrphaning = isDeleting && finalizers.includes(orphanFinalizer)
-    // On every update: a new list can hide that the finalizer was removed and added again.
+    // Enqueue on every update, because a new list can hide that the finalizer was removed and added again.
     if (isWaiting) toDelete.push(...node.dependents, uid)
     if (isOrphaning) toOrphan.push(uid)
     if (isDeleting && !node.isDeleting) toDelete.push(...this.#waitingOwners(node))

@@ -53,7 +53,7 @@ async function releaseDependents(
   owner: Identity,
 ): Promise<void> {
   const { uid, namespace } = owner
-  // As in Kubernetes, a refused write to a dependent gets no Event.
+  // Reports that the dependents are unknown. As in Kubernetes, a refused write to one gets no Event.
   const reportUnknown = (error: unknown): never => {
     if (error instanceof ApiError && !isConflict(error))
       warn(
@@ -67,7 +67,8 @@ async function releaseDependents(
   const { byOwner, unreadable } = await collector.listDependents(namespace).catch(reportUnknown)
   const listed = byOwner.get(uid) ?? []
   for (const dependent of listed) await release(context, dependent, uid)
-  // The graph has those created since the lists. As in Kubernetes, a known one that is unreadable is awaited.
+  // The graph has the dependents created since the lists. As in Kubernetes, if one of its dependents cannot
+  // be read, the deletion waits.
   const released = new Set(listed.map(({ identity }) => identity.uid))
   for (const { identity } of collector.graph.dependentsOf(uid)) {
     const kind = released.has(identity.uid) ? undefined : kindOf(collector, identity, identity.uid)
@@ -89,7 +90,7 @@ async function release(
 /** Finishes the orphaning of the recorded owners once every kind can be listed, and then forgets them. */
 export function followOrphanedOwners(setup: ControllerSetup, { found, orphaned }: Collector): void {
   const reconcile = async (unconfirmed: ControllerContext): Promise<ReconcileResult | void> => {
-    // An API can stay unavailable for months, in which the other kinds should not be listed again and again.
+    // Wait without listing the other kinds again and again, because an API can be unavailable for months.
     if (!found.areAllListed) return { requeueAfterMs: discoveryMs }
     const context = unconfirmed.confirm()
     if (!context) return

@@ -19,7 +19,7 @@ import {
 
 export interface ObservedJob {
   readonly job: Job
-  /** All pods that it controls, including finished ones, sorted by name. */
+  /** All pods that the Job controls, including finished ones, sorted by name. */
   readonly pods: readonly Pod[]
   /** False while a creation is uncertain. Pods are then counted, but not created or deleted. */
   readonly mayAct: boolean

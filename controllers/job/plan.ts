@@ -279,7 +279,7 @@ function wantedActive({ spec }: Job, { succeeded, active }: JobFacts): number {
 
 /** Pods with a duplicate or invalid index, followed by any that exceed the desired count. */
 function surplusPods({ job, nowMs }: ObservedJob, { active }: JobFacts, wanted: number): readonly Pod[] {
-  // A pod without the finalizer would not be counted. An earlier attempt has begun to discard it.
+  // Pods without the finalizer go first: they would not be counted, and their discarding has begun.
   const ranked = rankForDeletion(active, active, nowMs).toSorted(
     (a, b) => Number(isTracked(a)) - Number(isTracked(b)),
   )
@@ -323,7 +323,7 @@ function indexBackoffMs(last: Pod | undefined, nowMs: number): number {
   return last ? remainingWaitMs(finishedMs(last), delayMs(failuresBefore(last) + 1), nowMs) : 0
 }
 
-/** The failures since the last success. A pod that the controller itself has discarded is none. */
+/** The failures since the last success. A pod that the controller itself has discarded does not count. */
 export function recentFailuresMs({
   job,
   pods,

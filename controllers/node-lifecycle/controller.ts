@@ -42,7 +42,7 @@ interface Zone {
 }
 
 interface Monitor {
-  /** By uid. */
+  /** The heartbeats of each node, by its uid. */
   readonly health: Map<string, NodeHealth & { readonly node: Node }>
   readonly zones: Map<string, Zone>
   /** If every node is down, the control plane is probably partitioned, so nothing is evicted. */

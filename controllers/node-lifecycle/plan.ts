@@ -167,7 +167,7 @@ export function zoneOf(node: Node): string {
   return `${labels['topology.kubernetes.io/region'] ?? ''}:${labels['topology.kubernetes.io/zone'] ?? ''}`
 }
 
-/** The deprecated labels that must change to repeat the node's operating system and architecture. */
+/** The deprecated `beta.` labels to set, because they differ from the node's OS and architecture labels. */
 export function staleBetaLabels({ metadata: { labels = {} } }: Node): readonly (readonly [string, string])[] {
   return ['kubernetes.io/os', 'kubernetes.io/arch'].flatMap((key) => {
     const value = labels[key]

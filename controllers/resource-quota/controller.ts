@@ -26,11 +26,11 @@ import { findResourceNamed } from '../framework/resource-lookup.ts'
 import { isSameStatus } from '../framework/status.ts'
 import { type AccountPlan, type CountedObject, QuotaAccount } from './account.ts'
 
-/** Must exceed the time between a write's admission and its storage. */
+/** The quiet period of `account.ts`. It must exceed the time between a write's admission and storage. */
 export const quietMs = 30_000
 /** The maximum interval between syncs of a quota. */
 const resyncMs = 300_000
-/** A quota can name a kind whose CRD has been deleted. */
+/** The caches are optional, because a quota can name a kind whose CRD has been deleted. */
 const optional = { isOptional: true }
 const cachePollMs = 200
 const discoveryPollMs = 10_000
@@ -39,7 +39,7 @@ interface QuotaRecord {
   readonly account: QuotaAccount
   /** The version that the last reconcile has seen, which says what is counted. */
   quota: ResourceQuota
-  /** The last charge or refund, and when it was seen. */
+  /** The quota's version after the last charge or refund, and when that version was seen. */
   resourceVersion: string | undefined
   sinceMs: number
 }
@@ -73,7 +73,7 @@ export const resourceQuotaController: Controller = {
       reconcile: (context, quota) => reconcile(context, state, quota),
     })
     setup.watch(resourceQuotas).onChange({
-      // Admission made a charge. If that write fails, no further event will arrive.
+      // Recount after the quiet period. If a write that admission has charged fails, no event follows.
       update: (_, quota) => queue.addAfter(keyOf(quota), quietMs + 1000),
       delete: ({ metadata: { namespace = '', name } }) => {
         state.records.get(namespace)?.delete(name)
@@ -137,7 +137,7 @@ function withKnownUsage(plan: AccountPlan, watched: readonly Watched[]): Account
 /** Writes the status with the planned resourceVersion, so a concurrent charge causes a conflict. */
 async function write(context: ConfirmedContext, record: QuotaRecord, plan: AccountPlan): Promise<void> {
   const { quota } = record
-  // A refund that seems to change nothing may have missed a charge, which only a conflict reveals.
+  // Write a refund even if it seems to change nothing. Only a conflict reveals a missed charge.
   if (plan.credit.size > 0 || !isSameStatus(plan.status, quota.status)) {
     const resource = context.client.resource(resourceQuotas, quota.metadata.namespace)
     try {
@@ -164,7 +164,7 @@ async function watch(
   for (const subject of subjects) {
     const name = `${subject.resource}.${subject.group}`
     const resource = state.watched.get(name)?.resource ?? (await resourceOf(client, subject))
-    // Its CRD may be created later.
+    // Skip an unknown resource. Its CRD may be created later.
     if (!resource) continue
     const watched = state.watched.get(name) ?? follow(state, subject, resource)
     state.watched.set(name, watched)

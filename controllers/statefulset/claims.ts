@@ -25,7 +25,7 @@ type Claims = CacheView<StoredClaim>
 
 const ownerIndex = 'owner-uid'
 
-/** Normal while a namespace is deleted, so it is worth an Event but no warning in the log. */
+/** This error is normal while a namespace is deleted, so it gets an Event but no warning in the log. */
 export class ClaimBeingDeleted extends Error {}
 
 export function watchClaims(setup: ControllerSetup): void {
@@ -163,7 +163,7 @@ export function hasStaleClaim(context: ControllerContext, set: StatefulSet, ordi
   )
 }
 
-/** Creates an ordinal's missing PVCs. @throws ApiError if one is terminating */
+/** Creates an ordinal's missing PVCs. @throws ClaimBeingDeleted if one is terminating */
 export async function ensureClaims(
   context: ConfirmedContext,
   set: StatefulSet,

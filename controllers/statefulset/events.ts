@@ -12,7 +12,7 @@ interface Write {
   readonly claim?: string
 }
 
-/** A write that has lost a race is not reported. @throws what must be retried */
+/** Runs a write and records an Event, unless the write has lost a race. @throws what must be retried */
 export async function reported(
   context: ControllerContext,
   { set, verb, pod, claim }: Write,

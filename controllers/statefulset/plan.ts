@@ -24,7 +24,7 @@ import { firstOrdinal, ordinalOf, type Revision, wantedReplicas } from './identi
 
 export interface ObservedStatefulSet {
   readonly set: StatefulSet
-  /** The pods that it controls. */
+  /** The pods that the StatefulSet controls. */
   readonly pods: readonly Pod[]
   /** `currentRevision` and `updateRevision`. They are equal unless a rollout is in progress. */
   readonly current: Revision
@@ -36,7 +36,7 @@ export interface StatefulSetPlan {
   /** The pods to create. */
   readonly create: readonly { readonly ordinal: number; readonly revision: Revision }[]
   readonly delete: readonly Pod[]
-  /** The existing pods that have their turn, whose labels and claims are restored if they are missing. */
+  /** The existing pods that the plan has reached. Their missing labels and claims are restored. */
   readonly repair: readonly Pod[]
   readonly status: StatefulSetStatus
 }

@@ -35,7 +35,7 @@ export const attachDetachController: Controller = {
     setup.watch(csiDrivers)
     watchPodsByClaim(setup)
     watchDrivers(setup)
-    // A volume can be deleted before its attachments.
+    // Attachments are a source of keys too, because a volume can be deleted before them.
     const sources = [
       setup.keysOf(persistentVolumes, { when: ({ spec }) => spec?.csi !== undefined }),
       setup.keysOf(volumeAttachments, { keys }),
@@ -52,7 +52,7 @@ export const attachDetachController: Controller = {
   },
 }
 
-/** An attempt that failed is retried with backoff, which a reaction to its own error would bypass. */
+/** The parts of an attachment that wake it. Its error is omitted, or a retry would skip the backoff. */
 function withoutFailure({ metadata, status }: VolumeAttachment): unknown {
   return [metadata.uid, metadata.deletionTimestamp, metadata.finalizers, status?.attached === true]
 }
@@ -63,7 +63,7 @@ const noWaits = (): { sinceMs: ReadonlyMap<string, number> } => ({ sinceMs: new 
 async function reconcile(context: ControllerContext, name: string): Promise<ReconcileResult | void> {
   const attachments = context.read(volumeAttachments).byIndex(volumeIndex, name)
   const volume = context.read(persistentVolumes).get(undefined, name)
-  if (!volume) return detach(context, attachments.filter(isOwn))
+  if (!volume) return detach(context, attachments.filter(isManaged))
   if (!volume.spec?.csi) return
   const { attachRequired } = context.read(csiDrivers).get(undefined, volume.spec.csi.driver)?.spec ?? {}
   const { namespace, name: claimName = '' } = volume.spec.claimRef ?? {}
@@ -94,11 +94,11 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
 }
 
 /**
- * Returns false if a single-node volume belongs to another attachment. It has two if a creation timed out
- * and took effect after the controller had chosen another node. The one that was stored first then wins.
+ * Returns false if a single-node volume belongs to another attachment. A volume has two if a creation timed
+ * out and took effect after the controller had chosen another node. The one that was stored first then wins.
  */
 function mayAttach(context: ControllerContext, attachment: VolumeAttachment): boolean {
-  if (!isOwn(attachment) || attachment.status?.attached) return true
+  if (!isManaged(attachment) || attachment.status?.attached) return true
   const name = attachment.spec.source.persistentVolumeName ?? ''
   const volume = context.read(persistentVolumes).get(undefined, name)
   if (!volume || !isSingleNode(volume)) return true
@@ -114,8 +114,8 @@ function mayAttach(context: ControllerContext, attachment: VolumeAttachment): bo
   return holder?.metadata.uid === attachment.metadata.uid
 }
 
-/** Whether it has a name that this controller gives, and has not been deleted yet. */
-function isOwn({ metadata }: VolumeAttachment): boolean {
+/** Whether the attachment has a name that this controller gives, and is not being deleted. */
+function isManaged({ metadata }: VolumeAttachment): boolean {
   return /^csi-[0-9a-f]{64}$/.test(metadata.name) && metadata.deletionTimestamp === undefined
 }
 

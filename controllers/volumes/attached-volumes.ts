@@ -32,7 +32,7 @@ export function reportAttachedVolumes(setup: ControllerSetup): void {
   setup.reconcileEach(nodes, { name: 'volumes-attached', only, reconcile })
 }
 
-/** Whether this leader has seen an attachment to the node. The list of any other is left to its kubelet. */
+/** Whether this leader has seen an attachment to the node. If not, an unannotated Node is left alone. */
 const notSeen = (): { hasAttachment: boolean } => ({ hasAttachment: false })
 
 async function reconcile(context: ControllerContext, node: Node): Promise<void> {

@@ -85,7 +85,7 @@ async function attach(context: ConfirmedContext, attachment: VolumeAttachment): 
   const { spec, csi, nodeId } = partsOf(context, attachment)
   const { attacher, nodeName } = attachment.spec
   try {
-    // A user can cause either, so neither is a bug to log as an error.
+    // A user can cause both failures, so they are ApiErrors, which are not logged as bugs.
     if (csi === undefined)
       throw serviceUnavailable(`the volume of attachment ${attachment.metadata.name} is gone`)
     if (nodeId === undefined) throw serviceUnavailable(`node "${nodeName}" has no CSI driver ${attacher}`)

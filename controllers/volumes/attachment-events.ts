@@ -8,7 +8,7 @@ import type { ControllerContext, ControllerSetup, ReconcileResult } from '../fra
 import { podsUsing } from './claim-pods.ts'
 
 const timeoutMs = 120_000
-/** A new leader takes an older attachment to have been reported by its predecessor. */
+/** A new leader assumes that its predecessor has reported any attachment that is older than this. */
 const recentMs = 10_000
 
 export function reportAttachments(setup: ControllerSetup): void {

@@ -55,7 +55,7 @@ export function segmentsOf(
     const known = spec.drivers.find(({ name }) => name === driver)
     const { labels = {} } = nodeOf(nodeName)?.metadata ?? {}
     const keys = known?.topologyKeys?.toSorted() ?? []
-    // Its kubelet has yet to label the node.
+    // Skip a node that its kubelet has not labelled yet.
     if (known === undefined || keys.some((key) => labels[key] === undefined)) continue
     const own = Object.fromEntries(keys.map((key) => [key, labels[key] ?? '']))
     const id = JSON.stringify(own)
@@ -71,7 +71,7 @@ export function publishCapacities(setup: ControllerSetup): void {
   setup.watch(csiStorageCapacities).addIndex(classIndex, keys)
   setup.watch(persistentVolumes).addIndex(classIndex, (volume) => [volumeClassOf(volume)])
   setup.watch(csiDrivers)
-  // A capacity can differ at each measurement, so its own update must not cause the next.
+  // Ignore updates of capacities. Each measurement can differ, and its write must not cause the next.
   const sources = [
     setup.keysOf(storageClasses),
     setup.keysOf(csiStorageCapacities, { keys, only: existence }),

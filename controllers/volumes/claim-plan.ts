@@ -30,15 +30,15 @@ export interface EventText {
 
 export interface ObservedClaim {
   readonly claim: PersistentVolumeClaim
-  /** The free volumes of its class, and those that are reserved for it. */
+  /** The free volumes of the PVC's class, and those that are reserved for the PVC. */
   readonly candidates: readonly PersistentVolume[]
   /** The PV in `spec.volumeName`. */
   readonly named: PersistentVolume | undefined
-  /** Its StorageClass, if that exists. */
+  /** The PVC's StorageClass, if that exists. */
   readonly storageClass: StorageClass | undefined
   /** The name of the default class. */
   readonly defaultClass: string | undefined
-  /** Names of the pods that use it and have no node yet. */
+  /** Names of the pods that use the PVC and have no node yet. */
   readonly waitingPods: readonly string[]
 }
 

@@ -57,7 +57,7 @@ export class NoControllerService extends Error {
   }
 }
 
-/** A driver may have to format a disk. */
+/** The timeout is long, because a driver may have to format a disk. */
 const callTimeoutMs = 120_000
 
 /** Calls a driver through a node's kubelet. @throws ApiError, NetworkError */
@@ -117,7 +117,10 @@ export function confirmDriverCall(context: ControllerContext): ConfirmedContext 
   return context.confirm()
 }
 
-/** Nothing in the API ties a sidecar to its driver, but its pod names the driver, or the driver's socket. */
+/**
+ * Whether the driver runs its own sidecar for `method`. Nothing in the API ties the two together, so this
+ * looks for a sidecar whose pod names the driver, or the driver's socket.
+ */
 export function hasOwnSidecar(context: ControllerContext, driver: string, method: CsiMethod): boolean {
   return context
     .read(pods)

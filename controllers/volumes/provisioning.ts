@@ -181,7 +181,7 @@ export async function removeStorage(
     return volume.spec?.csi ? undefined : 'it was not dynamically provisioned, so no driver can delete it'
   const isHeld = finalizers.includes(storageFinalizer)
   if (deletionTimestamp !== undefined && !isHeld) return undefined
-  // The drivers look up the volume's node or class.
+  // Read these before `confirm`, because the drivers look up the volume's node or class.
   unconfirmed.read(nodes)
   unconfirmed.read(storageClasses)
   const context = confirmDriverCall(unconfirmed)
