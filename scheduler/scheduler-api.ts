@@ -36,7 +36,7 @@ export interface SchedulerApi {
   patchStatus(pod: PodInfo, change: StatusChange, signal: AbortSignal): Promise<void>
   /**
    * Sets the condition, and then deletes the pod with its own grace period.
-   * @throws Conflict if it is not in this version, or changes between the two
+   * @throws Conflict if the pod is no longer in this version, or changes between the two requests
    */
   remove(pod: PodInfo, condition: PodCondition | undefined, signal: AbortSignal): Promise<void>
   /** Updates a volume, conditional on its resourceVersion. @throws Conflict */

@@ -234,7 +234,7 @@ export class SchedulerCore {
     return decision
   }
 
-  /** No other pod is scheduled meanwhile, which costs one request for each preemption. */
+  /** Repeats a cycle with current caches, before a preemption. No other pod is scheduled meanwhile. */
   async #decideAgain(queued: QueuedPod, state: CycleState, signal: AbortSignal): Promise<Decision> {
     await this.#options.updateCaches(signal)
     queued.info = this.#stillWaiting(queued.info) ?? queued.info

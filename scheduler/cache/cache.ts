@@ -41,7 +41,7 @@ export class SchedulerCache {
   readonly #imageNodes = new Map<string, number>()
   readonly #labels = new LabelIndex()
   readonly #expiring = new Set<string>()
-  /** The nodes in snapshot order. Their index map is undefined when the order must be rebuilt. */
+  /** The nodes in snapshot order. `#positions` indexes them, or is undefined if they must be reordered. */
   #list: NodeInfo[] = []
   #positions: ReadonlyMap<string, number> | undefined
   #snapshot: Snapshot | undefined

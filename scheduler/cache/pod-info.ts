@@ -33,7 +33,7 @@ export interface PodInfo {
   readonly scoredMilliCpu: number
   readonly scoredMemoryBytes: number
   readonly hostPorts: readonly HostPort[]
-  /** The PVCs that its volumes refer to. */
+  /** The PVCs that the pod's volumes refer to. */
   readonly claimNames: readonly string[]
   readonly affinity: AffinityTerms
 }

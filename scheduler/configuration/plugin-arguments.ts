@@ -43,7 +43,7 @@ export function readPluginArguments(
       args.choice('kind', [`${name}Args`])
       return args
     }
-  // kube-scheduler writes these into every configuration. The allocator has fixed limits instead.
+  // Accept and ignore these, as kube-scheduler writes them into every file. The allocator has fixed limits.
   of('DynamicResources')(['filterTimeout', 'bindingTimeout'])
   const bindTimeoutSeconds = of('VolumeBinding')(['bindTimeoutSeconds']).integer('bindTimeoutSeconds', {
     max: 86_400,

@@ -55,7 +55,7 @@ function nodesWith(choices: readonly Choice[], nodeName: string): NodeSelector |
   const isLocal = choices.some(
     ({ offer }) => offer.placement.nodeName !== undefined || offer.spec.bindsToNode,
   )
-  // Selectors with several terms have no simple intersection, but this node is in it.
+  // Selectors with several terms have no simple intersection, so name only this node, which matches all.
   if (isLocal || selectors.some(({ nodeSelectorTerms }) => nodeSelectorTerms.length > 1))
     return {
       nodeSelectorTerms: [{ matchFields: [{ key: 'metadata.name', operator: 'In', values: [nodeName] }] }],

@@ -20,7 +20,7 @@ import type { Inventory, Offer } from './inventory.ts'
 import { consumptionOf, Ledger } from './ledger.ts'
 import { canAssignDistinct } from './matching.ts'
 
-/** In place of upstream's timeout, so that a simulation can replay the outcome. */
+/** A limit on the search, in place of upstream's timeout, so that a simulation can replay the outcome. */
 const stepsMax = 200_000
 
 export interface WantedClaim {

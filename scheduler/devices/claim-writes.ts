@@ -52,7 +52,7 @@ export class ClaimWriter {
     this.#view.reset()
     const { items } = await listAll(this.#client.resource(resourceClaims), { signal }).catch(
       (error: unknown) => {
-        // An apiserver of a release without claims.
+        // An apiserver of an older release does not serve claims, so there are none.
         if (error instanceof ApiError && [403, 404].includes(error.code)) return { items: [] }
         throw error
       },
@@ -64,8 +64,8 @@ export class ClaimWriter {
   }
 
   /**
-   * Fences the allocations that stopped half-way, and that no pod is being bound with, so that the view
-   * frees their devices. The result is not assumed, since a pod may take the claim during the write.
+   * Removes the finalizer from allocations that stopped half-way and that no binding uses, so that the view
+   * frees their devices. The view does not assume the result, since a pod may take the claim meanwhile.
    */
   async fenceAbandoned(signal: AbortSignal): Promise<void> {
     const abandoned = this.#view.informers.claims
@@ -103,7 +103,7 @@ export class ClaimWriter {
     )
   }
 
-  /** This depends on nothing but the claim, and names its version, so it needs no current cache. */
+  /** Removes the finalizer from exactly this version of the claim, so it needs no current cache. */
   #withoutFinalizer(claim: ResourceClaim, signal: AbortSignal): Promise<ResourceClaim> {
     const finalizers = claim.metadata.finalizers?.filter((name) => name !== claimFinalizer)
     const next = { ...claim, metadata: { ...claim.metadata, finalizers } }

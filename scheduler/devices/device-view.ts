@@ -32,7 +32,7 @@ export function deviceInformers(informers: Informers): DeviceInformers {
 
 interface Assumed {
   claim: ResourceClaim
-  /** The uids of the pods that are being bound with the claim. While there are any, it is kept. */
+  /** The uids of the pods that are being bound with the claim. This entry is kept while there are any. */
   readonly holders: Set<string>
   /** False until a request may have stored this version. */
   isSent: boolean

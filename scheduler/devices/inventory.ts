@@ -14,7 +14,7 @@ export interface Offer extends DeviceName {
   readonly id: string
   readonly spec: Device
   readonly placement: Pick<ResourceSliceSpec, 'nodeName' | 'nodeSelector'>
-  /** Those of its pool. */
+  /** The counter sets of the device's pool. */
   readonly counterSets: readonly CounterSet[]
 }
 
@@ -77,7 +77,7 @@ export class Inventory {
       program: compileSelector(expression),
       verdicts: new Map<Offer, boolean>(),
     }
-    // The limit holds for a cluster in which every claim has a selector of its own.
+    // Bound the cache, because every claim of a cluster may have a selector of its own.
     if (this.#selectors.size >= selectorsMax) this.#selectors.clear()
     this.#selectors.set(expression, selector)
     try {

@@ -26,7 +26,7 @@ export type ExtenderVerb = 'filterVerb' | 'prioritizeVerb' | 'preemptVerb' | 'bi
 /** A `filter` response can contain thousands of Node objects. */
 const responseBytesMax = 128 * 1024 * 1024
 
-/** Errors include the URL. */
+/** The client of one extender. Its errors include the URL. */
 export class HttpExtender {
   readonly settings: ExtenderSettings
   readonly #clock: Clock
@@ -66,7 +66,7 @@ export class HttpExtender {
     })
   }
 
-  /** Its score for each of `nodes`, nominally from 0 to 10. */
+  /** The extender's score for each of `nodes`, nominally from 0 to 10. */
   prioritize(pod: PodInfo, nodes: readonly NodeInfo[], signal: AbortSignal): Promise<readonly number[]> {
     return this.#call('prioritizeVerb', this.#offer(pod, nodes), signal, (response) => {
       const scores = new Map(

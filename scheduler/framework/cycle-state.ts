@@ -5,7 +5,7 @@
 
 /** Tracks which slots were written. The slots store the values. */
 export class CycleState {
-  /** Set if binding may block for minutes, as for provisioning, so that it does not delay other bindings. */
+  /** Set if binding may block for minutes, as for provisioning. It then does not count in `bindingsMax`. */
   waitsForOthers = false
   /** Set by `confirm` if the cycle must be repeated with current caches. */
   wantsConfirmation = false

@@ -38,7 +38,7 @@ export interface Handle {
   snapshot(): Snapshot
   /** The latest cached version of the pod, if its uid is unchanged. */
   podNow(pod: PodInfo): Pod | undefined
-  /** Whether the pod is bound or assumed. An `assignedPod` event announces the end of that. */
+  /** Whether the pod is bound or assumed. When that ends, an `assignedPod` event follows. */
   isOnNode(pod: PodInfo): boolean
   readonly filters: FilterRunner
   readonly nominator: Nominator

@@ -35,7 +35,7 @@ export function defaultPreemption(handle: Handle): Plugin {
   const isUnseen = (victim: PodInfo): boolean => {
     const now = handle.podNow(victim)
     if (now === undefined || !handle.isOnNode(victim)) return false
-    // A victim that was terminating anyway would be chosen again at once, until its condition arrives.
+    // If a victim was terminating anyway, wait for its condition, or it would be chosen again at once.
     const isUnchanged = now.metadata.resourceVersion === victim.pod.metadata.resourceVersion
     return now.metadata.deletionTimestamp === undefined || (isUnchanged && !isPreempted(victim))
   }
@@ -156,7 +156,7 @@ async function evict(
   let isDone = true
   for (const other of handle.nominator.podsOn(candidate.nodeName)) {
     if (other.priority >= pod.priority || other.uid === pod.uid) continue
-    // It loses its nomination and may be scheduled elsewhere.
+    // A nominated pod of lower priority loses its nomination, and may be scheduled elsewhere.
     handle.nominator.remove(other.uid)
     await quietly(handle, 'clear the nomination of', other, () =>
       handle.api.patchStatus(other, { nominatedNodeName: '' }, signal),

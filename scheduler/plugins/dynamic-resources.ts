@@ -54,7 +54,7 @@ const hints: readonly QueueingHint[] = [
   { resource: 'resourceSlice', actions: ['add', 'update', 'delete'] },
   { resource: 'deviceClass', actions: ['add', 'update'] },
   { resource: 'ownPod', actions: ['updateClaims'] },
-  // A binding that fails gives up its devices without any write.
+  // A failed binding frees its devices without a write to any claim, so watch for the pod's removal.
   {
     resource: 'assignedPod',
     actions: ['delete'],

@@ -1,8 +1,7 @@
 /**
  * `nodeSelector` and node affinity: required terms filter, and preferred terms score by weight. If every
  * required term names a node, as in DaemonSet pods, only those nodes are evaluated. A profile's
- * `addedAffinity`
- * applies in addition to the pod's own.
+ * `addedAffinity` applies in addition to the pod's own.
  */
 import {
   matchesNodeSelector,

@@ -4,9 +4,9 @@ import type { PodInfo } from '../cache/pod-info.ts'
 export interface QueuedPod {
   /** Replaced when the pod changes. */
   info: PodInfo
-  /** Monotonic milliseconds: when it last entered the queue. */
+  /** When the pod last entered the queue, in monotonic milliseconds. */
   queuedAtMs: number
-  /** When it was first seen: for latency metrics. */
+  /** When the pod was first seen, for latency metrics. */
   readonly firstSeenMs: number
   /** Order of arrival in the whole queue, which breaks ties. */
   sequence: number
@@ -20,10 +20,10 @@ export interface QueuedPod {
   errors: number
   /** The plugins whose hints can requeue it. Empty after an error. */
   rejectedBy: ReadonlySet<string>
-  /** The subset that returned `pending`. */
+  /** The plugins of `rejectedBy` that returned `pending`. */
   pendingOn: ReadonlySet<string>
   /** Held back by a preEnqueue plugin. */
   isGated: boolean
-  /** In back-off until then. */
+  /** When the pod's backoff ends. */
   backoffUntilMs: number
 }

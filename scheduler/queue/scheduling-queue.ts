@@ -9,8 +9,7 @@
  *                          backoff ◀───── relevant change ───── unschedulable
  *
  * `active` is a heap ordered by the queue-sort plugin. `backoff` holds pods for 1 s, 2 s, … 10 s. While
- * `active`
- * is empty, rejected pods are popped from it early (KEP-5142), but pods that hit an error are not.
+ * `active` is empty, rejected pods are popped from it early (KEP-5142), but pods that hit an error are not.
  * `unschedulable` is flushed after five minutes, so a wrong hint can delay a pod but never lose it.
  *
  * Invariants: a known pod is in exactly one sub-queue or in flight. A gated pod is never active. A change
@@ -133,7 +132,7 @@ export class SchedulingQueue {
     const changes = ownPodChanges(previous.pod, next.pod)
     const nominated = next.pod.status?.nominatedNodeName ?? ''
     if (nominated !== (previous.pod.status?.nominatedNodeName ?? '')) {
-      // A later attempt decided otherwise before it could see this write, so it did not correct it.
+      // Retry if the write is outdated: a later attempt chose differently before it could see the write.
       if (nominated !== (this.nominator.nodeOf(next.uid) ?? '')) this.retry(next.uid)
       this.nominator.nominate(next, nominated)
     }
