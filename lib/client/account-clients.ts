@@ -30,7 +30,7 @@ export interface AccountClients {
 export interface AccountClientsOptions {
   /** A client that may create ServiceAccounts and tokens. */
   readonly root: ApiClient
-  /** That of `root`, so that the failure of an apiserver is detected once for all accounts. */
+  /** The pool of `root`, so that the failure of an apiserver is detected once for all accounts. */
   readonly pool?: ServerPool
   readonly namespace: string
   readonly servers: readonly string[]
@@ -106,7 +106,7 @@ class AccountToken {
     this.#known = undefined
   }
 
-  /** Callers share one request. It ends with the last of them, so that a former leader writes nothing. */
+  /** Callers share one token request. It is aborted when none waits, so a former leader writes nothing. */
   async #wait(signal: AbortSignal | undefined, fence: Fence | undefined): Promise<string> {
     signal?.throwIfAborted()
     const abort = new AbortController()

@@ -206,7 +206,7 @@ export interface ApiClientConfig {
   readonly sharedInFlight?: Semaphore | undefined
   /** One of `servers`, which an eager client uses whenever it is ready. */
   readonly localServer?: string | undefined
-  /** Leaves a silent or unready server within two seconds, with the requests in flight there. */
+  /** If set, the client leaves a silent or unready server within 2 s, and abandons its requests there. */
   readonly isEager?: boolean | undefined
   /** A server with open watches is probed after this long without data. Default: 5 s, or 1 s if eager. */
   readonly probeAfterMs?: number | undefined

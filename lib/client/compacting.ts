@@ -49,7 +49,7 @@ export function compacting<T extends ApiObject>(
  * `value`, after replacing its parts likewise.
  */
 export function share(value: unknown, first: unknown, second: unknown): unknown {
-  // Equal strings are still separate copies.
+  // Return the other value, because two equal strings can still be separate copies in memory.
   if (value === first) return first
   if (value === second) return second
   if (!isTree(value) || Object.isFrozen(value)) return value

@@ -211,7 +211,7 @@ export class EventCorrelator {
     return this.#clock.monotonicMs() < this.#shedUntilMs
   }
 
-  /** The server is overloaded. */
+  /** Call when the server is overloaded. Normal events are then dropped for a while. */
   shed(): void {
     this.#shedUntilMs = this.#clock.monotonicMs() + shedMs
   }
@@ -237,7 +237,7 @@ export class EventCorrelator {
   }
 
   #mayPass(event: Event): boolean {
-    // Repeated warnings must not use up the budget of the Event that reports the recovery.
+    // Each type has its own budget, so that repeated warnings cannot suppress the report of a recovery.
     const key = `${sourceKey(event)}|${event.type}`
     const bucket = this.#buckets.get(key) ?? new TokenBucket(this.#clock, spamLimit)
     bounded(this.#buckets, key, bucket)

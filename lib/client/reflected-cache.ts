@@ -46,11 +46,12 @@ export interface InformerGroup {
 }
 
 /**
- * A cache is `delayed` a few seconds after one failure, and `broken` only after several. An overloaded
- * apiserver is slow even to fail, so it seldom makes a leader resign, which would only add to its load.
+ * A cache is `delayed` a few seconds after one failure, and `broken` only after several. Only `broken` makes
+ * a leader resign. An overloaded apiserver is slow even to fail, so it seldom causes a resignation, which
+ * would only add to its load.
  */
 export type StallDegree = 'delayed' | 'broken'
-/** If each attempt fails at once, this many fit into `deadlinesMs.stall`. */
+/** The failures that make a cache `broken`. This many fit into `deadlinesMs.stall` if each is immediate. */
 const brokenFailuresMin = 5
 /** A watch that owes a bookmark, and is silent for this long, is opened again. */
 const bookmarkSilenceMs = 2000
@@ -61,7 +62,7 @@ type Source<T> = Omit<ReflectorOptions<T>, 'target' | 'progress' | 'catchUpFrom'
 interface Attempt {
   readonly end: (failure?: unknown) => void
   timer: Timer | undefined
-  /** The apiserver's answer, then the revision in it, or else a reflector that began after the attempt. */
+  /** What the attempt waits for: the apiserver's answer, then the revision in it, or else a new reflector. */
   awaited: 'revision' | number | 'new watch'
 }
 
@@ -223,7 +224,7 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   #client(ending: AbortSignal): ReflectorOptions<T>['client'] {
     const { list, watch } = compacting(this.#source.client, this.#cache)
     return {
-      // Each page has its own deadline. With one for all pages, a long list could be restarted forever.
+      // Stop the timer, as each page has a deadline. One for all pages could restart a long list forever.
       list: (page) => {
         this.#attempt?.timer?.cancel()
         return list(page)

@@ -91,7 +91,7 @@ export async function runReflector<T>(
       }
     } finally {
       stream.cancel()
-      // Also after an error. Otherwise each failover would double the next delay of a quiet resource.
+      // Reset after an error too. Otherwise each failover would double the next delay of a quiet resource.
       if (hasLasted()) backoff.reset()
     }
     if (!hasLasted()) throw new Error('the watch ended immediately')
@@ -125,9 +125,9 @@ export async function runReflector<T>(
       if (isGone(error)) resourceVersion = undefined
       progress.failed(messageOf(error))
       options.target.fail?.(error)
-      // A short failure is normal: a CRD is deleted, or the roles of a new cluster do not exist yet.
+      // Log a short failure quietly: a CRD may be deleted, or the roles of a new cluster may not exist yet.
       platform.log[progress.reason ? level() : 'debug']('watch interrupted', fields)
-      // A failure that has lasted will not end by itself.
+      // A failure that has lasted will not end by itself, so retrying it is polling; see `pollingClock`.
       const clock = progress.reason ? polling : platform.clock
       await sleep(clock, retryAfterMs(error) + backoff.nextMs(), signal).catch(() => {})
     }

@@ -69,7 +69,7 @@ function callOf({ signal, timeoutMs, fence, isHedged, onHeaders }: CallOptions =
   return { signal, timeoutMs, fence, isHedged, onHeaders }
 }
 
-/** An aggregated apiserver may offer only whole objects. */
+/** Asks for metadata only, but accepts whole objects, because an aggregated apiserver may offer no less. */
 function acceptOf({ isMetadataOnly }: CollectionOptions, kind: string): string | undefined {
   return isMetadataOnly ? `application/json;as=${kind};g=meta.k8s.io;v=v1,application/json` : undefined
 }
@@ -241,7 +241,7 @@ export function resourceClient<T extends ApiObject>(
       await transport.json({
         method: 'DELETE',
         path: `${resourcePath(resource, { namespace })}${formatQuery(selectorQuery(options))}`,
-        // The response lists all that was deleted, which can exceed the limit for a body.
+        // Ask for metadata only, as a response with all deleted objects can exceed the limit for a body.
         accept: acceptOf({ isMetadataOnly: true }, `${partialKind}List`),
         body: deleteBody(options),
         ...callOf(options),

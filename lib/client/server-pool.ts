@@ -33,7 +33,8 @@ import { TrafficGauge } from '../platform/timeouts/traffic-gauge.ts'
 const probeTolerance = 3
 const halfLifeMs = 5000
 /**
- * Longer than the period of a leader's renewals, so that neither it nor its standby probes an idle server.
+ * The silence after which an eager pool probes an idle server. It exceeds the period of a leader's renewals,
+ * so that neither the leader nor its standby sends probes.
  */
 const idleSilenceMs = 2500
 const busySilenceMs = 500
@@ -58,9 +59,9 @@ interface Server {
   /** The probe in flight. It resolves with whether the server is healthy. */
   probe: Promise<boolean> | undefined
   isSuspected: boolean
-  /** How many responses and events have shown it to be healthy. */
+  /** How many responses and events have shown the server to be healthy. */
   heardCount: number
-  /** A frozen server answers no probe, so only a slow one raises this. */
+  /** The slowest recent probe. A frozen server answers none, so only a slow server raises this. */
   slowestProbe: { readonly durationMs: number; readonly atMs: number }
 }
 
@@ -136,14 +137,14 @@ export class ServerPool {
     if (this.#local && server !== this.#local) this.#tryReturn(this.#local, nowMs)
   }
 
-  /** Events keep arriving when only the way to the server is cut, so they excuse no missing response. */
+  /** Records watch events. They prove no health while a request waits, as only one direction may be cut. */
   noteEvents(url: string): void {
     if (!this.#isEager || this.#byUrl.get(url)?.requests.size === 0) this.noteActivity(url)
   }
 
   /** Records a connection failure: fails the server's streams and moves on to the next server. */
   failed(url: string, error: NetworkError): void {
-    // A probe of an absent local server says nothing about the one in use.
+    // The failure of the local server is no outage while another server is in use.
     if (url !== this.#local?.url || url === this.current()) this.#contact.failed(error.message)
     if (url === this.current()) this.#preferred = (this.#preferred + 1) % this.servers.length
     failAll(this.#byUrl.get(url)?.streams, error)
@@ -214,7 +215,7 @@ export class ServerPool {
     })
   }
 
-  /** The responses of other servers drive this, so it needs no timer. */
+  /** Returns to the local server once it is healthy. Responses trigger this, so it needs no timer. */
   #tryReturn(local: Server, nowMs: number): void {
     const absence = this.#absence
     const isDue = nowMs - absence.probedMs >= silencesMs.watches

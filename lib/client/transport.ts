@@ -69,7 +69,7 @@ export interface TransportStream {
 export class Transport {
   readonly platform: ClientPlatform
   readonly pool: ServerPool
-  /** For the timeouts that the caller has not chosen. */
+  /** The clock for the timeouts that the caller has not chosen. */
   readonly #stretched: Clock
   readonly #http: HttpClient
   readonly #ownsPool: boolean
@@ -139,7 +139,10 @@ export class Transport {
     return await this.#inFlight.run(() => send(tooManyRequestsRetriesMax), signal)
   }
 
-  /** The second request counts only if it succeeds. The first stays open, for the pool to notice. */
+  /**
+   * Also sends a late request to a second server, whose response counts only if it is a success. The first
+   * request stays open, so that the pool notices a silent server.
+   */
   #hedged(request: TransportRequest): Promise<unknown> {
     return new Promise((resolve, reject) => {
       // Chosen now: if the pool moves meanwhile, its alternative may be the server of the first request.
@@ -208,7 +211,7 @@ export class Transport {
       response.body.cancel()
       onFail(error)
     }
-    // The end of a leader's watch of its Lease would alarm the standbys.
+    // Pin a leader's watch of its Lease to its server, because the end of that watch alarms the standbys.
     const isPinned = request.fence !== undefined && leasePath.test(request.path)
     const forget = this.pool.add(server, 'streams', Object.assign(fail, { isPinned }))
     return {
@@ -248,7 +251,7 @@ export class Transport {
         return await this.#attempt(server, { ...request, token }, use)
       } catch (error) {
         if (request.signal?.aborted) throw request.signal.reason
-        // These say nothing against the connection.
+        // These errors do not show that the connection has failed, so try no other server.
         if (error instanceof ApiError || isTooLarge(error)) throw error
         const networkError = asNetworkError(error, `${request.method} ${server}${request.path}`)
         this.#count.add(1, { code: '<error>', method: request.method, host: server })
@@ -310,7 +313,7 @@ export class Transport {
     if (term && method !== 'GET' && status < 300) fence?.settled?.('applied', request)
     if (!isUnsupported) return response
     response.body.cancel()
-    // The caller must not conclude that its object is gone.
+    // Do not pass on the 403 or 404, from which the caller might conclude that its object is gone.
     throw serviceUnavailable(`the apiserver at ${server} cannot fence a leader's writes; nothing was written`)
   }
 

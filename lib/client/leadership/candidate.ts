@@ -21,7 +21,7 @@ import { durationMsOf, type LeaderElectionTimings, retryPeriodMsOf } from './lea
 export interface CandidateConfig extends LeaderElectionTimings {
   /** The Lease's holderIdentity. */
   readonly identity: string
-  /** Differs after a restart. It begins the id of each of the process's terms. */
+  /** Differs after a restart. The id of each of the process's terms starts with it. */
   readonly processId: string
 }
 
@@ -40,9 +40,9 @@ export type Mode = { readonly kind: 'fenced'; readonly sinceMs: number } | { rea
 export interface OwnTerm {
   readonly id: string
   readonly mode: Mode
-  /** `waits`: when the terms that this one replaced early will have expired. */
+  /** `waits`: when the terms that this one replaced before their expiry will have expired. */
   readonly waitsUntilMs: number
-  /** Identify the last stored write and those sent since, in case admission removes the term's record. */
+  /** These identify the last stored write and those sent since, in case admission removes the record. */
   readonly stamps: readonly string[]
 }
 
@@ -50,7 +50,7 @@ export interface Standby {
   readonly kind: 'standby'
 }
 
-/** Its write of the Lease for a new term is in flight. */
+/** A candidate whose write of the Lease for a new term is in flight. */
 export interface Claimant {
   readonly kind: 'claimant'
   readonly term: OwnTerm
@@ -61,19 +61,19 @@ export interface Holder {
   readonly term: OwnTerm
   readonly sinceMs: number
   /**
-   * `Expire`: it then stops whatever is not fenced, unless it has renewed the Lease; see `term-deadline.ts`.
-   * No candidate counts the Lease as expired earlier.
+   * `Expire`: when the holder stops whatever is not fenced, unless it has renewed the Lease; see
+   * `term-deadline.ts`. No candidate counts the Lease as expired earlier.
    */
   readonly expiresMs: number
   /** The time between renewals. */
   readonly periodMs: number
-  /** Whether its caches are filled. */
+  /** Whether the holder's caches are filled. */
   readonly hasStarted: boolean
-  /** The renewals in a row at which it could not do its work. */
+  /** The number of renewals in a row at which the holder could not do its work. */
   readonly blockedRenewals: number
 }
 
-/** Its term has ended, and it does not campaign yet. */
+/** A candidate whose term has ended, and that does not campaign yet. */
 export interface Resting {
   readonly kind: 'resting'
   readonly untilMs: number
@@ -87,10 +87,10 @@ export interface Candidate {
   readonly role: Role
   /** The latest term that is over, to which the Lease may still belong. */
   readonly previous: OwnTerm | undefined
-  /** The terms that it has claimed. */
+  /** The number of terms that the candidate has claimed. */
   readonly claims: number
   readonly hasLed: boolean
-  /** The terms in a row that were shorter than a Lease's duration. */
+  /** The number of terms in a row that were shorter than a Lease's duration. */
   readonly shortTerms: number
 }
 
@@ -191,7 +191,7 @@ export function step(
   }
 }
 
-/** Whether the Lease belongs to `term`. Without a record, it must be one of the term's latest writes. */
+/** Whether the Lease belongs to `term`. A Lease without a record must be one of its latest writes. */
 export function holds(term: OwnTerm | undefined, { lease, record }: SeenLease): boolean {
   if (term === undefined || lease === undefined) return false
   return record ? record.id === term.id : term.stamps.includes(stampOf(lease))
@@ -255,7 +255,7 @@ function afterSending(
   assert(!isPromised || role.term.mode.kind === 'fenced', `term ${role.term.id} promises, but does not fence`)
   const term = { ...role.term, stamps: [...role.term.stamps, stampOf(write.lease)] }
   if (role.kind === 'claimant') return { ...role, term }
-  // The write may shorten the Lease, and may be applied even if its response is lost.
+  // Expire earlier now if the write shortens the Lease. It may be applied even if its response is lost.
   const expiresMs = Math.min(role.expiresMs, write.sentMs + stretchMs(config.renewDeadlineMs, write.slowdown))
   return { ...role, term, expiresMs }
 }
@@ -275,7 +275,7 @@ function afterStoring(
     periodMs < heldMs && heldMs < storedMs,
     () => `a Lease of ${storedMs} ms is held for ${heldMs} ms and renewed every ${periodMs} ms`,
   )
-  // The rule "withdraw-first": a term stops fencing only here, when the stored Lease has no promise.
+  // The rule "withdraw-first": a term stops fencing only here, once the stored Lease no longer promises it.
   const canFence = write.canFence && termRecordOf(stored)?.id === role.term.id
   const fenced: Mode = role.term.mode.kind === 'fenced' ? role.term.mode : { kind: 'fenced', sinceMs: nowMs }
   return {
@@ -297,7 +297,7 @@ function end(
   nowMs: number,
 ): Candidate {
   const { term, sinceMs } = candidate.role
-  // Each term fills its caches, so terms that keep ending at once would overload the apiservers.
+  // Back off after short terms. Each term fills its caches, so many would overload the apiservers.
   const shortTerms = nowMs - sinceMs < config.leaseDurationMs ? candidate.shortTerms + 1 : 0
   const pauseMs = shortTerms === 0 ? 0 : backoffMs(backoffs.costly, shortTerms - 1)
   const restMs = Math.max(pauseMs, resignation === undefined ? 0 : resignationPeriods * config.retryPeriodMs)

@@ -84,9 +84,9 @@ export type ElectionPlatform = Pick<Platform, 'clock' | 'random' | 'log' | 'metr
 
 /** The retry period while a standby cannot read the Lease, or when it may take the Lease at once. */
 const promptRetryMs = 100
-/** The same after several seconds of failures. With its jitter, it stays below a second. */
+/** The retry period after several seconds of failures. With its jitter, it stays below a second. */
 const outageRetryMs = 400
-/** A renewal that was abandoned with its apiserver is sent again, and can then conflict with itself. */
+/** The number of prompt retries. A renewal that is resent after a failover can conflict with itself. */
 const failoverRetries = 2
 
 /**
@@ -132,8 +132,8 @@ class Elector {
    * fence.
    */
   #unsupportedUntilMs = 0
-  /** When each warning was last logged. */
   readonly #level: () => 'info' | 'warn'
+  /** When each warning was last logged. */
   readonly #warnedMs = new Map<string, number>()
 
   constructor(platform: ElectionPlatform, options: LeaderElectionOptions) {
@@ -211,7 +211,7 @@ class Elector {
     })
   }
 
-  /** On a busy machine many renewals are slightly late, so a doubt is recorded only once it is confirmed. */
+  /** Traces a doubt only once it is confirmed, because many renewals on a busy machine are a little late. */
   async #awaitSuspicion(signal: AbortSignal): Promise<Lease | undefined> {
     const { clock, recorder } = this.#platform
     let doubtMs: number | undefined
@@ -260,7 +260,7 @@ class Elector {
       })
       if (this.candidate.role.kind === 'holder') return
       const { lease, record } = view
-      // In these cases there is no holder to wait for, or it is not known whether there is one.
+      // Retry soon if there is no holder to wait for, or if it is not known whether there is one.
       const isUrgent = !lease || this.attempts.isFailing || isOwnLease(this.#config, this.candidate, view)
       const isOutage = this.attempts.reason !== undefined
       if (!isUrgent || isOutage) suspected = undefined
@@ -363,7 +363,7 @@ class Elector {
     const isOver = (): boolean => signal.aborted || !holds(this.#holder.term, view)
     const isDoubted = (): boolean => Boolean(view.record?.isDisconnected || view.record?.isAsked)
     const isDue = (): boolean => isOver() || this.#isRenewalDue || isDoubted()
-    // A standby takes over sooner than the client gives up on a silent apiserver.
+    // Hedge the renewal, because a standby takes over before the client gives up on a silent apiserver.
     const isHedged = this.#config.takesOverEarly
     const renew = (): Promise<boolean> =>
       this.#attempt(signal, (options) => this.#write({ ...options, isHedged }))

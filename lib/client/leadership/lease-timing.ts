@@ -26,7 +26,7 @@ export const leaderElectionTimings: LeaderElectionTimings = {
 export const acquireJitterFactor = 1.2
 /** The share of its recent lateness that a leader still expects after each renewal. */
 const latenessDecay = 0.7
-/** The period of a leader that has work, whose failure would delay someone. */
+/** The renewal period of a leader that has work. It is short, because a failure would delay that work. */
 const hurriedPeriodMs = 1000
 /**
  * The margin of a renewal grows with the square of the slowdown. It is below a second on a machine that is

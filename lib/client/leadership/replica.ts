@@ -24,11 +24,11 @@ import {
 import { leaderElectionTimings } from './lease-timing.ts'
 import { fencedClient, type LeaderTerm, soleTerm } from './term.ts'
 
-/** What a standby has noted for its term, such as the keys of deleted objects, must not grow forever. */
+/** A standby starts afresh after this long, or the keys of deleted objects would pile up in its queues. */
 const preparationMsMax = 3_600_000
 
 export interface ReplicaOptions extends Omit<LeaderElectionOptions, 'onStartedLeading'> {
-  /** It leads at once, without a Lease. */
+  /** If set, the replica leads at once, without a Lease. */
   readonly isAlone?: boolean | undefined
   /** The source of its `LeaderElection` Events. Default: the name of the Lease. */
   readonly component?: string
@@ -58,7 +58,7 @@ export function runReplica(platform: ElectionPlatform, options: ReplicaOptions):
     })
     timer = clock.setTimer(preparationMsMax, prepare)
   }
-  // A cluster that starts, or recovers from an outage, needs its CPU for the leaders first.
+  // A standby prepares after a delay, because a cluster that starts or recovers needs its CPU for leaders.
   const prepareLater = (): void => {
     if (!tasks.isClosed) timer = clock.setTimer(2 * retryPeriodMs, prepare)
   }

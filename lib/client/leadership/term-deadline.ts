@@ -16,7 +16,7 @@ import type { Role } from './candidate.ts'
 import type { LeaderElectionTimings } from './lease-timing.ts'
 
 export interface TermDeadlineConfig extends LeaderElectionTimings {
-  /** Without it, the user has chosen the timings, and there is no grace period. */
+  /** If false, the user has chosen the timings, and there is no grace period. */
   readonly takesOverEarly: boolean
 }
 
@@ -40,7 +40,7 @@ export class TermDeadline {
   follow(role: Role): void {
     if (role.kind !== 'holder') return this.#timer?.cancel()
     this.#isFenced = role.term.mode.kind === 'fenced'
-    // After a pause, a new timer would fire only after all the overdue work of the expired term.
+    // Keep the timer. After a pause, a new one would fire only after the expired term's overdue work.
     if (role.expiresMs === this.#expiresMs) return
     this.#expiresMs = role.expiresMs
     this.#check()

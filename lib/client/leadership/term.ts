@@ -11,7 +11,7 @@ export interface LeaderTerm {
   readonly signal: AbortSignal
   /** With it, a write is refused once another term has begun. Undefined if there is no Lease. */
   readonly fence: Fence | undefined
-  /** As it was acquired. */
+  /** The Lease as it was acquired. */
   readonly lease?: Lease | undefined
   /**
    * The monotonic time from which no predecessor can still be acting. Whatever cannot be fenced, such as a

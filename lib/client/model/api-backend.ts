@@ -25,7 +25,7 @@ import { widgets } from './widgets.ts'
 
 /** One period in which a process leads. */
 export interface ObservedTerm {
-  /** The store's revision when it began. */
+  /** The store's revision when the term began. */
   readonly startRevision: number
 }
 
@@ -49,7 +49,7 @@ export interface Write extends Collection {
   readonly body: unknown
   readonly options: Partial<PatchOptions> & DeleteCallOptions & SelectorOptions
   readonly origin: Origin
-  /** What its sender knows. A write whose outcome is `unknown` can still take effect at any later time. */
+  /** What the sender knows. A write whose outcome is `unknown` can still take effect at any later time. */
   outcome: 'pending' | 'succeeded' | 'failed' | 'unknown'
 }
 

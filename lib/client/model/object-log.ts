@@ -23,7 +23,7 @@ export interface ObjectChange<T extends ApiObject = KubeObject> {
   readonly atMs: number
   readonly before: Stored<T> | undefined
   readonly after: Stored<T> | undefined
-  /** The requests that may have made it. Empty if none is known. */
+  /** The requests that may have made this change. Empty if none is known. */
   causes: readonly Write[]
 }
 
@@ -39,7 +39,7 @@ interface Collection {
 
 const root = '/registry/'
 const text = new TextDecoder()
-/** Autoscalers are also served as v1, but stored as v2. */
+/** All kinds except autoscaling/v1, whose objects are stored as v2. */
 const storedKinds = [...catalog, widgets].filter(
   ({ group, version }) => group !== 'autoscaling' || version !== 'v1',
 )
@@ -50,7 +50,7 @@ export function isLogged(kind: Kind): boolean {
 }
 
 export class ObjectLog {
-  /** Of all kinds, oldest first. */
+  /** The changes of all kinds, oldest first. */
   readonly changes: ObjectChange[] = []
   readonly #collections = new Map<string, Collection>()
   readonly #listeners: Listener[] = []

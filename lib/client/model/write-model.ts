@@ -114,7 +114,7 @@ function decoded({ group, version, kind, schema }: Kind, body: unknown): KubeObj
 
 function refuseInvalid({ kind, name }: Write, validate: (features: Features) => readonly FieldError[]): void {
   const problems = judge(defaultFeatures, { kind, warnings: [] }, validate)
-  // Whether a Service is valid depends on what the allocators fill in.
+  // Accept any Service, because its validity depends on what the allocators fill in.
   if (problems.length > 0 && kind.kind !== 'Service')
     throw invalid({ group: kind.group, resource: kind.kind }, name, problems)
 }
