@@ -41,7 +41,7 @@ export class BookmarkRequests {
       await open?.cacher.waitFor(revision, deadlinesMs.request, signal)
       open?.watcher.bookmark(open.cacher.revision)
     } catch (error) {
-      // The client has the same deadline, and then opens its watch again.
+      // Send no bookmark. The client has the same deadline, and then opens its watch again.
       if (!(error instanceof DeadlineExceeded || error instanceof CannotCatchUp)) throw error
     }
   }

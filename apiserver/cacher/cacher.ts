@@ -36,7 +36,7 @@ const reloadPauseMs = 100
 const progressIntervalMs = 20
 /** How long to wait for events in flight if the store does not support progress requests. */
 const eventsInFlightMs = 50
-/** More scans would compete with the cache for the store, and keep it from catching up. */
+/** The limit of `bypass`. More scans would compete for the store, and keep the cache from catching up. */
 const scansMax = 2
 /** Loading and catching up yield to the event loop after this many objects, or they would delay requests. */
 export const objectsPerIteration = 100
@@ -89,13 +89,13 @@ export class Cacher {
   #objects = new SortedMap<StoredObject>()
   /** Watchers without a node selector are stored under the empty name. */
   readonly #watchers = new NodeIndex<Watcher>()
-  /** Only the pod cache has it. */
+  /** The keys by node name. Only the cache of pods has this index. */
   #keysByNode: NodeIndex<string> | undefined
   readonly #waiting = new Set<() => void>()
   #ring: EventRing | undefined
   readonly #extension = new Semaphore(1)
   /** The window is not extended to this revision, or to an older one. Tests use 1 to provoke a 410. */
-  #unreachable = 1
+  #lostRevision = 1
   #revision = 0
   #changes = 0
   #watch: Watch | undefined
@@ -221,7 +221,8 @@ export class Cacher {
   }
 
   /**
-   * Extends a young window back to `revision`, if the store still has the changes since then.
+   * Extends a young window (`EventRing.isYoung`) back to `revision`, if the store still has the changes since
+   * then.
    * @throws DeadlineExceeded, StoreError, the signal's reason
    */
   async extendWindow(revision: number, signal?: AbortSignal): Promise<void> {
@@ -230,13 +231,13 @@ export class Cacher {
     const isNeeded = (): boolean =>
       ring?.isYoung(clock.monotonicMs()) === true &&
       revision < ring.oldestResumable &&
-      revision > this.#unreachable
+      revision > this.#lostRevision
     if (!ring || !isNeeded()) return
     await this.#extension.run(async () => {
       if (!isNeeded()) return
       const events = await readEarlierEvents(this.#options, revision, ring.oldestResumable)
       sometimes('cacher: the window is extended from the store', Boolean(events?.length))
-      if (events === undefined) this.#unreachable = revision
+      if (events === undefined) this.#lostRevision = revision
       else if (isNeeded()) ring.prepend(revision, events, clock.monotonicMs())
     }, signal)
   }
@@ -245,7 +246,7 @@ export class Cacher {
   watch(start: WatchStart): Watcher {
     const ring = this.#ring
     if (!ring) throw new RevisionTooOld(start.afterRevision ?? 0, this.#revision)
-    // The cache can have overtaken objects that were read from the store.
+    // Objects that were read from the store can be older than the cache, so start at their revision.
     const resumed = start.withInitial ? undefined : start.afterRevision
     const afterRevision = resumed ?? start.present?.revision ?? this.#revision
     sometimes('cacher: a watch resumes at the edge of the window', resumed === ring.oldestResumable)
@@ -427,7 +428,7 @@ export class Cacher {
       for (const watcher of this.#watchers.on(nodeName)) watcher.push(event)
   }
 
-  /** Their clients resume from the last event that they received. */
+  /** Ends all watches. Their clients resume from the last event that they received. */
   endWatches(): void {
     for (const watcher of this.#watchers.all()) watcher.close('reset')
   }

@@ -12,13 +12,13 @@ import type { ValueTransformer } from '../storage/value-transformer.ts'
 import { CacheEvent } from './cache-event.ts'
 import type { CacheLimits } from './cache-limits.ts'
 
-/** etcd ignores a progress request while it replays the history. */
+/** Progress requests are repeated at this interval, as etcd ignores them while it replays the history. */
 const progressIntervalMs = 20
 
 export interface HistorySource {
   readonly clock: Clock
   readonly store: StoreClient
-  /** `/registry/pods/` */
+  /** The resource's key prefix, such as `/registry/pods/`. */
   readonly prefix: string
   readonly limits: CacheLimits
   /** How objects are encrypted in the store; the cache holds them in plain text. */

@@ -12,7 +12,7 @@ import type { CacheEvent } from './cache-event.ts'
 export interface RingLimits {
   readonly eventsMin: number
   readonly eventsMax: number
-  /** Counts the previous states, which only the window keeps in memory. */
+  /** A limit on the size of the events' previous states, which only the window keeps in memory. */
   readonly bytesMax: number
   readonly freshMs: number
 }

@@ -55,7 +55,7 @@ export class Watcher {
     this.#options = options
   }
 
-  /** Why it ended, or `open`. */
+  /** Why the watch ended, or `open`. */
   get end(): WatcherEnd {
     return this.#end
   }

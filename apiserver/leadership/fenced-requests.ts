@@ -9,7 +9,7 @@ import { extend } from '../../lib/platform/collections/extend.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
 import type { TermGuard } from './term-guard.ts'
 
-/** Carries the term within this process, to the side server too. */
+/** The header that carries the term within this process, including to `../side-server.ts`. */
 const termHeader = 'skedia-term'
 const leasesPrefix = '/apis/coordination.k8s.io/'
 

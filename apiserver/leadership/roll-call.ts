@@ -13,7 +13,7 @@ import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 export function askHoldersOnSilence(parts: Parts): void {
   const { platform, config, store, storage, pacer, tasks } = parts
   config.store.onSilentMember?.((memberId) => {
-    // A shortage of CPU silences members too, and would delay the answer of a healthy holder.
+    // Ask nobody if CPU is short. That silences members too, and would delay a healthy holder's answer.
     if (pacer.isOverloaded || (store.slowdown?.() ?? 1) > 1) return
     platform.log.info('a store member is silent; asking the holders of Leases to renew', { memberId })
     tasks.run('roll call', async () => {
@@ -32,8 +32,8 @@ async function ask({ storage }: Parts, stored: StoredObject): Promise<void> {
   const lease = stored.objectOf(leases)
   const record = termRecordOf(lease)
   if (!record?.isPrompt || record.isAsked) return
-  // Any change of the Lease restarts a standby's wait. With 1 ms, a release that ignores `isAsked` loses no
-  // time.
+  // A standby of an older release ignores `isAsked`, and restarts its wait at any change of the Lease. With a
+  // wait of 1 ms, it loses no time.
   const asked = withTermRecord(lease, { ...record, isAsked: true, renewsWithinMs: 1 })
   await storage.put(stored.key, encodeForStore(asked), stored.revision)
 }

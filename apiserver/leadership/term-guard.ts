@@ -12,7 +12,7 @@ import { keyBytes, objectKey } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
 const rememberedMax = 64
-/** A holder waits between renewals, so a write rarely meets more than one. */
+/** The most renewals across which a write is repeated. A write rarely meets more than one. */
 const renewalsMax = 10
 
 /** The write was refused, because its sender does not lead. */
@@ -28,7 +28,7 @@ export class TermEnded extends Error {
 
 export class TermGuard {
   readonly #read: (key: string) => Promise<StoredObject | undefined>
-  /** By the key of the Lease. */
+  /** The term that was last seen in each Lease, and that Lease's revision, by the Lease's key. */
   readonly #seen = new Map<string, { readonly id: string; readonly revision: number }>()
 
   /** @param read must be linearizable */
