@@ -13,7 +13,7 @@ export function routeController(routes: Routes): Controller {
   return {
     name: 'node-route-controller',
     start: (setup) => {
-      // Remember the routes of deleted nodes, because the provider's list does not name a route's node.
+      // Remember the routes of deleted nodes, because the provider's list does not say who made a route.
       const gone = new Map<string, Route>()
       setup
         .watch(nodes)
