@@ -32,7 +32,7 @@ export interface Reply {
   readonly follow?: string | undefined
 }
 
-/** Short, because endpoints change often. */
+/** The TTL of the cluster's records. It is short, because endpoints change often. */
 export const ttlSeconds = 5
 const schemaVersion = '1.1.0'
 const schemaTtlSeconds = 28_800

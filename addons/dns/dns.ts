@@ -30,7 +30,7 @@ export interface DnsConfig {
   readonly servesNodeNames?: boolean | undefined
   /** Where the primary saves its records. */
   readonly stateFile: string | undefined
-  /** Undefined for the standby. The caller starts them. */
+  /** Undefined for the standby. The caller starts the informers. */
   readonly informers: Informers | undefined
 }
 
@@ -41,7 +41,7 @@ export interface Dns extends Component {
 export type DnsPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'files' | 'log' | 'metrics'>
 
 const pollMs = 20
-/** Saving uses at most 1/50 of the time. */
+/** The pause after a save is this many times as long as the save took, to limit its share of the CPU. */
 const writeShare = 50
 const writeIntervalMinMs = 500
 

@@ -95,7 +95,7 @@ export class FailoverListener {
       else await this.#stopListening()
       this.#problem = ''
     } catch (error) {
-      // The standby is expected to fail while the primary holds the port.
+      // The standby is expected to fail while the primary holds the port, so only the primary warns.
       const problem = isPrimary ? messageOf(error) : ''
       if (problem !== this.#problem) this.#platform.log.warn('cannot serve DNS yet', { found: problem })
       this.#problem = problem

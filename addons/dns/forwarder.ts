@@ -25,7 +25,7 @@ export type ForwarderPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 
 
 /** The timeout per server. */
 const waitMsMax = 1_000
-/** Clients give up after five seconds. */
+/** How often each server is tried. Two rounds are enough, because clients give up after five seconds. */
 const roundsMax = 2
 const avoidMs = 10_000
 const inFlightMax = 1_000

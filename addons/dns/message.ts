@@ -27,7 +27,7 @@ const dnssecOk = 0x8000
 export interface Query {
   readonly id: number
   readonly question: Question
-  /** Verbatim, because some clients check that the case is preserved. */
+  /** The question as it was received, because some clients check that the reply preserves its case. */
   readonly questionBytes: Uint8Array
   readonly isRecursionDesired: boolean
   readonly isCheckingDisabled: boolean

@@ -35,7 +35,7 @@ export interface NameServerOptions extends ForwarderOptions {
   readonly onAnswered?: (query: AnsweredQuery) => void
 }
 
-/** Clients retry after five seconds. */
+/** How long a query waits for the first records. Clients retry after five seconds. */
 const namesTimeoutMs = 4_000
 /** The longest CNAME chain. */
 const cnameChainMax = 8
@@ -90,7 +90,7 @@ export class NameServer {
 
   #lookUp(zone: Zone, names: Names, question: Question): Reply | undefined {
     const reply = answerQuestion(zone, names, question) ?? answerAlias(this.#options.aliases ?? [], question)
-    // No other DNS server knows the names of a local cluster's nodes.
+    // The nodes' names are answered here, because no other DNS server knows those of a local cluster.
     const ofNode = names.nodes.get(question.name.toLowerCase().replace(/\.$/, ''))
     return reply ?? (ofNode && withAddresses(question, ofNode))
   }

@@ -15,7 +15,7 @@ import { serviceNameLabel, serviceNames } from './service-names.ts'
 
 export interface WatchedNames {
   hasSynced(): boolean
-  /** The cost is proportional to the changes since the last call. */
+  /** Returns the current records. The cost is proportional to the changes since the last call. */
   table(): NameTable
   /** Increases with each change. */
   version(): number
@@ -116,7 +116,7 @@ export class LastKnownNames {
       if (parsed.version !== formatVersion || !isArray(parsed.services)) return undefined
       const table = new NameTable()
       for (const service of parsed.services) table.put(trusted<ServiceNames>(service))
-      // Absent before release 0.6.0.
+      // Files from before release 0.6.0 have no `nodes`.
       for (const node of 'nodes' in parsed && isArray(parsed.nodes) ? parsed.nodes : [])
         table.nodes.set(...trusted<[string, string[]]>(node))
       return table

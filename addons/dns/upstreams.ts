@@ -5,7 +5,7 @@ import type { Log } from '../../lib/platform/log.ts'
 import type { Address } from '../../lib/platform/network.ts'
 import { isLoopback, nameServersIn, resolverText } from '../../lib/platform/host/resolver-file.ts'
 
-/** resolv.conf changes when a laptop switches networks. */
+/** How often resolv.conf is read again. It changes when a laptop switches networks. */
 const rereadMs = 5_000
 const dnsPort = 53
 
@@ -14,7 +14,7 @@ export function followUpstreams(
   platform: { readonly clock: Clock; readonly files: Files; readonly log: Log },
   options: {
     readonly named: readonly Address[] | undefined
-    /** Forwards to resolvers on the host's loopback. */
+    /** The address of the relay that forwards to resolvers on the host's loopback. */
     readonly relay: string | undefined
     readonly ownAddress: string
   },

@@ -1,6 +1,6 @@
 /**
  * The nftables, iptables and IPVS backends. Each caches what it applied, in order to send only changes. After
- * a failure it drops the cache, and the next sync rewrites everything.
+ * a failure it drops the cache, and the next sync starts from the kernel's state or rewrites everything.
  */
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
 import type { KernelRules } from './kernel-rules.ts'
@@ -132,7 +132,10 @@ export function iptablesBackend(kernel: KernelRules, digest: Digest): Backend {
 
 /** `nodeAddresses` returns the addresses on which node ports are served. */
 export function ipvsBackend(kernel: KernelRules, nodeAddresses: () => readonly string[]): Backend {
-  /** Undefined after a failure. */
+  /**
+   * What IPVS holds. 'unknown' makes the next `apply` read it from the kernel. Undefined, as after a failure,
+   * makes the next `apply` clear it.
+   */
   let applied: IpvsTable | 'unknown' | undefined = 'unknown'
   let firewall = ''
   return {

@@ -17,9 +17,7 @@ export interface BalancedPort
   readonly targets: VirtualService['cluster']
 }
 
-/**
- * Makes these the only ports. With `isPeriodic`, it also verifies the kernel's state. @throws ProcessError
- */
+/** Replaces all ports. With `isPeriodic`, also verifies the kernel's state. @throws ProcessError */
 export type BalancerRules = (ports: readonly BalancedPort[], isPeriodic: boolean) => Promise<void>
 
 const network = { family: 'IPv4', clusterCidr: '', unfilteredBridgeCidr: undefined } as const
@@ -46,7 +44,8 @@ export function createBalancerRules(
   return async (ports, isPeriodic) => {
     const services = ports.map(virtualServiceOf)
     const { chains, ...rest } = nftTable(services, network, (text) => digest(text).slice(0, 8))
-    // Replies return through the host anyway, and another program on it may use the same packet mark.
+    // Leave out masquerading: replies return through the host anyway, and another program on the host may use
+    // the same packet mark.
     const kept = new Map(
       [...chains]
         .filter(([id]) => id !== 'nat-postrouting' && id !== 'filter-input')

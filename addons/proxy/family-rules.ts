@@ -25,7 +25,7 @@ export interface FamilyOptions {
 interface WantedRules {
   readonly services: readonly VirtualService[]
   readonly clusterCidr: string
-  /** That of this node. */
+  /** The pod CIDR of this node. */
   readonly podCidr: string | undefined
 }
 
@@ -78,7 +78,7 @@ export class FamilyRules {
   async #write({ services, clusterCidr, podCidr }: WantedRules, isPeriodic: boolean): Promise<void> {
     const { family, backend } = this.#options
     const isIdle = family === 'IPv6' && services.length === 0 && !this.#isPrepared
-    // The rules of an earlier process are for Services that are gone.
+    // No Service has an IPv6 address, so remove any IPv6 rules that an earlier process has left.
     if (isIdle) return backend?.cleanup()
     if (backend === undefined) {
       this.#warn()

@@ -1,10 +1,12 @@
 /**
- * Keeps one nftables table in the kernel. An update sends the difference from what the table holds. That is
- * read from the kernel at the first update, after a failure and at each verification, so a new process
- * changes its predecessor's table in place, and the clients in the session affinity sets stay.
+ * Keeps one nftables table in the kernel. An update sends only the difference from the table's content. The
+ * content is read from the kernel at the first update, after a failure and at each verification. A new
+ * process therefore changes its predecessor's table in place, and the session affinity sets keep their
+ * clients.
  *
- * nft lists rules in its own words, which vary by version. So a verification compares each chain, set and map
- * with an earlier listing, and one that has changed since, for whatever reason, is written and listed again.
+ * nft does not list rules as they were written, and its wording varies by version. So a verification compares
+ * each chain, set and map with an earlier listing, the *reference*. A part that differs from the reference,
+ * for whatever reason, is written again, and a new reference is taken.
  */
 import type { KernelRules } from './kernel-rules.ts'
 import { type NftTableId, nftScripts, removalScript } from './nft-script.ts'
@@ -14,6 +16,7 @@ export class KernelTable {
   readonly #kernel: KernelRules
   readonly #id: NftTableId
   readonly #onCreate: (() => void) | undefined
+  /** What the kernel holds, as far as this process knows. 'unknown' makes the next `apply` read it. */
   #content: NftTable | 'unknown' | 'absent' = 'unknown'
   /** What was written, and how nft listed it immediately afterwards. */
   #reference: { readonly written: NftTable; readonly listed: NftTable } | undefined
@@ -36,17 +39,19 @@ export class KernelTable {
       await this.#change(present, next)
     } catch (error) {
       if (known !== 'unknown' || present === undefined) throw error
-      // Another program, such as kube-proxy, has declared the same names differently.
+      // The kernel's table could not be changed in place, so replace it. Another program, such as kube-proxy,
+      // may have declared the same names differently.
       await this.#change(undefined, next)
     }
     this.#content = next
     if (!this.#needsReference) return
     const listed = await this.#read()
+    // If another program flushed the table between the write and the listing, the listing is no reference.
     this.#reference = listed && outlineOf(listed) === outlineOf(next) ? { written: next, listed } : undefined
     this.#needsReference = false
   }
 
-  /** The next `apply` restores whatever another program has removed, added or replaced. */
+  /** Reads the table, so that the next `apply` undoes any changes by other programs. */
   async verify(): Promise<void> {
     const [content, reference] = [this.#content, this.#reference]
     if (typeof content === 'string') return
@@ -56,6 +61,8 @@ export class KernelTable {
       this.#needsReference = true
       return
     }
+    // A part that is listed as in the reference still holds what was written then. Any other part keeps nft's
+    // wording, so the next `apply` rewrites it wherever that wording differs from the wanted one.
     const translate = <T>(partsOf: (table: NftTable) => ReadonlyMap<string, T>): Map<string, T> => {
       const parts = new Map(partsOf(present))
       for (const [name, part] of parts) {
@@ -72,7 +79,7 @@ export class KernelTable {
     }
   }
 
-  /** Also removes the table of an earlier process. @throws ProcessError */
+  /** Removes the table, even if an earlier process wrote it. @throws ProcessError */
   async remove(): Promise<void> {
     if (this.#content === 'absent') return
     try {
@@ -90,7 +97,10 @@ export class KernelTable {
     if (cleanUp !== '') await this.#kernel.nft(cleanUp)
   }
 
-  /** Undefined if the table must be replaced. That reports the error, if the table was not just missing. */
+  /**
+   * Reads the table from the kernel. Undefined if it is missing, dormant or cannot be listed, and so must be
+   * replaced. An error is ignored here: if nft itself is broken, the write that follows reports it.
+   */
   #read(): Promise<NftTable | undefined> {
     return this.#kernel.listTable(this.#id.table).then(parseListing, () => undefined)
   }
@@ -102,7 +112,7 @@ function isSame(one: unknown, other: unknown): boolean {
   return textOf(one) === textOf(other)
 }
 
-/** A table can be flushed between a write and its listing, which then is no reference. */
+/** A summary that does not depend on nft's wording: the names, the sizes, and the verdicts of the maps. */
 function outlineOf({ chains, sets, maps }: NftTable): string {
   const lines = [
     ...Array.from(chains, ([name, { rules }]) => `chain ${name} ${rules.length}`),

@@ -38,11 +38,15 @@ export interface NetworkPoliciesConfig {
   readonly apiBalancerPort?: number | undefined
   /** Whether the kubelet asks `enforcedFor` before it starts a pod that a policy selects. */
   readonly isAwaited?: boolean
-  /** Of the files that tell the next process of the rules, and of pods that the API may no longer have. */
+  /**
+   * The path prefix of the state files. They give the next process the rules, and the local pods, which the
+   * API may no longer have by then.
+   */
   readonly statePrefix?: string | undefined
   /**
-   * After a flush, the Service rules must return with these. Policies turn conntrack on, and without a NAT
-   * chain it drops each new flow whose ports clash with those of an earlier, translated one.
+   * Called before a missing policy table is written. After a flush, the Service rules must return together
+   * with the policy rules. Policies turn conntrack on, and without a NAT chain, conntrack drops each new flow
+   * whose ports clash with those of an earlier, translated one.
    */
   readonly onMissingTable: () => void
 }
@@ -53,7 +57,8 @@ const minSyncMs = 50
 const maxSyncMs = 30_000
 const pollMs = 20
 /**
- * A pod that was deleted by force runs until its kubelet has noticed that, and its grace period has passed.
+ * How long a deleted pod stays isolated, in addition to its grace period. A pod that was deleted by force
+ * runs until its kubelet has noticed the deletion and the grace period has passed.
  */
 const deletedPodMs = 600_000
 
@@ -289,7 +294,7 @@ class PolicyWorker implements NetworkPolicies {
   }
 }
 
-/** Most pod updates do not affect policies. */
+/** Whether a pod update needs a sync. Most change nothing that policies use. */
 function affectsPolicies(previous: Pod, next: Pod): boolean {
   const facts = (pod: Pod) => JSON.stringify([policyPodOf(pod), pod.spec?.nodeName])
   return facts(previous) !== facts(next)

@@ -19,7 +19,7 @@ const ipvsSysctls = ['conntrack', 'expire_nodest_conn', 'expire_quiescent_templa
   (name) => `/proc/sys/net/ipv4/vs/${name}`,
 )
 
-/** The kernel forgets a half-closed connection, and its translation, after an idle minute. */
+/** Minimum conntrack timeouts. By default, a half-closed connection loses its translation after a minute. */
 const tcpTimeoutSeconds = { close_wait: 3600, established: 86_400 }
 
 /** Prints each pair of destinations once, because a busy node has too many flows to read them all. */
@@ -85,7 +85,7 @@ export function createKernelRules(processes: Processes, options: KernelOptions =
         if (!(await turnOn(path))) throw new Error(`IPVS needs ${path} to be 1, and it cannot be set`)
     },
     async deleteFlow(flow, family = 'IPv4') {
-      // Exits with 1 when there was nothing to delete.
+      // Ignore the exit code, because conntrack exits with 1 when there was nothing to delete.
       await run('conntrack', [...conntrackArgs(flow), '-f', family.toLowerCase()], undefined, true)
     },
     async extendTimeouts() {

@@ -41,7 +41,10 @@ export interface PolicyInput {
   readonly apiBalancerPort?: number | undefined
 }
 
-/** Charts allow this port to reach the API. Apiservers that share an address cannot all listen on it. */
+/**
+ * A rule that allows this port on an apiserver's host allows that apiserver. Charts name this port to reach
+ * the API, but apiservers that share an address cannot all listen on it.
+ */
 const usualApiPort = 6443
 
 export interface Block {
@@ -211,7 +214,10 @@ function apiRulesOf(
   return named.length === 0 ? [] : [{ peers: undefined, ports: { ranges: [], named } }]
 }
 
-/** An exception for any address of the host excludes it, so an alias is no way around one. */
+/**
+ * Whether a rule allows the host that has these addresses. An `except` that covers any of the addresses
+ * excludes the host, so that an alias cannot bypass the exception.
+ */
 function allowsHost({ peers }: AllowRule, addresses: readonly string[]): boolean {
   const contains = (cidr: string): boolean => {
     const block = parseIpBlock(cidr)

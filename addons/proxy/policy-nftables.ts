@@ -5,9 +5,9 @@
  *                     egress-input
  *     a pod receives  ingress-forward  ─▶ @ingress-pods ─▶ pods-… ─▶ ingress-<policy> (accept) … else drop
  *
- * Each direction has its own base chains, because a packet must pass both. They run after Service DNAT, so
- * they see pod addresses. Traffic from the node passes neither, so probes always work. Established
- * connections are not checked again.
+ * Each direction has its own base chains, because a packet must be accepted in both directions. The chains
+ * run after Service DNAT, so they see pod addresses. Traffic from the node itself enters none of them, so
+ * probes always work. Established connections are not checked again.
  *
  * A new pod has its address before the proxy learns of it. Unless the kubelet waits for these rules, ingress
  * to unknown pod addresses is dropped while any policy applies on the node.
@@ -20,7 +20,7 @@ export interface PolicyNetwork {
   readonly family: IpFamily
   /** The addresses of all local pods, isolated or not. */
   readonly localPods: readonly string[]
-  /** The range in which unknown addresses get no ingress. */
+  /** The range in which ingress to addresses other than `localPods` is dropped. Undefined drops none. */
   readonly podCidr: string | undefined
 }
 
@@ -53,7 +53,7 @@ class PolicyTableBuilder {
   }
 
   build(resolvedPolicies: readonly ResolvedPolicy[]): NftTable {
-    const pods = this.#own(this.#network.localPods)
+    const pods = this.#ofFamily(this.#network.localPods)
     this.#sets.set('pods', { declaration: `type ${this.#type}`, elements: pods })
     // Hairpin traffic is always allowed.
     const hairpins = pods.map((pod) => `${pod} . ${pod}`)
@@ -85,6 +85,7 @@ class PolicyTableBuilder {
     })
   }
 
+  /** While an ingress policy applies, drops ingress to the pod addresses that the proxy does not know yet. */
   #guard(hasIngress: boolean): readonly string[] {
     const block = parseIpBlock(this.#network.podCidr ?? '')
     if (!hasIngress || block?.family !== this.#network.family) return []
@@ -97,7 +98,7 @@ class PolicyTableBuilder {
     for (const resolvedPolicy of resolvedPolicies) {
       if (resolvedPolicy.direction !== direction) continue
       const chain = this.#policyChain(resolvedPolicy)
-      for (const pod of this.#own(resolvedPolicy.pods))
+      for (const pod of this.#ofFamily(resolvedPolicy.pods))
         policiesOf.set(pod, [...(policiesOf.get(pod) ?? []), chain])
     }
     const verdicts = new Map<string, string>()
@@ -137,7 +138,7 @@ class PolicyTableBuilder {
         return [`${address} ${cidr}`, ...exceptions.map((hole) => `${address} != ${hole}`)].join(' ')
       })
     if (peers.addresses.length === 0) return blocks
-    this.#sets.set(name, { declaration: `type ${this.#type}`, elements: this.#own(peers.addresses) })
+    this.#sets.set(name, { declaration: `type ${this.#type}`, elements: this.#ofFamily(peers.addresses) })
     return [`${address} @${name}`, ...blocks]
   }
 
@@ -150,9 +151,9 @@ class PolicyTableBuilder {
         ? `meta l4proto ${protocol.toLowerCase()}`
         : `${protocol.toLowerCase()} dport { ${numbers.join(', ')} }`
     })
-    const isOwn = ({ address }: { readonly address: string }) => this.#own([address]).length > 0
+    const isOfFamily = ({ address }: { readonly address: string }) => this.#ofFamily([address]).length > 0
     const elements = named
-      .filter(isOwn)
+      .filter(isOfFamily)
       .map(({ address, protocol, port }) => `${address} . ${protocol.toLowerCase()} . ${port}`)
     if (elements.length === 0) return matches
     this.#sets.set(name, {
@@ -163,12 +164,12 @@ class PolicyTableBuilder {
   }
 
   /** Keeps the addresses of this table's family, which also prevents injection into the ruleset. */
-  #own(addresses: readonly string[]): readonly string[] {
+  #ofFamily(addresses: readonly string[]): readonly string[] {
     return addresses.filter((address) => parseIpAddress(address)?.family === this.#network.family)
   }
 }
 
-/** nft rejects overlapping ranges. */
+/** Merges overlapping and adjacent ranges, because nft rejects overlaps. */
 function mergedRanges(ranges: readonly PortRange[]): readonly PortRange[] {
   const merged: PortRange[] = []
   for (const range of ranges.toSorted((a, b) => a.first - b.first)) {

@@ -6,9 +6,7 @@
 import type { Address, HttpRequest, Listener, Network } from '../../lib/platform/network.ts'
 
 export interface EnforcedPolicies {
-  /**
-   * `selectingPolicies` as the kernel has them for a local pod. Undefined if it does not know the pod yet.
-   */
+  /** `selectingPolicies` for a local pod, as enforced now. Undefined if the rules do not cover it yet. */
   enforcedFor(podAddress: string): string | undefined
   /** Whether the kernel has every policy that was stored before this call. @throws ApiError */
   areCurrent(signal: AbortSignal): Promise<boolean>

@@ -45,7 +45,7 @@ export interface ProxyConfig {
   /** Cluster IPs that this node serves itself while they have no endpoints, such as that of cluster DNS. */
   readonly ownAddresses?: readonly string[]
   readonly kernel: KernelRules
-  /** Of the files with which the next process keeps the rules and health check ports without the API. */
+  /** The prefix of the state files, from which the next process restores rules and health check ports. */
   readonly statePrefix?: string | undefined
 }
 
@@ -88,7 +88,7 @@ export async function startProxy(platform: ProxyPlatform, config: ProxyConfig): 
   return worker
 }
 
-/** Rules that an earlier proxy left in another mode would keep sending traffic to stale endpoints. */
+/** Removes the rules of an earlier proxy in another mode, which would send traffic to stale endpoints. */
 async function removeOtherModes(
   platform: ProxyPlatform,
   kernel: KernelRules,

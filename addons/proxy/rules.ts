@@ -36,7 +36,7 @@ export interface VirtualService {
   readonly external: readonly Target[]
   /** For in-cluster traffic to an external address when the external policy is Local. */
   readonly cluster: readonly Target[]
-  /** Open UDP flows stay with these, which include terminating endpoints. */
+  /** The endpoints that keep their open UDP flows. They include terminating endpoints that still serve. */
   readonly serving: readonly Target[]
   /** Local preserves the client address and uses no other node. */
   readonly externalPolicy: 'Cluster' | 'Local'

@@ -1,7 +1,7 @@
 /**
  * Deletes stale conntrack entries. A UDP flow has no end, so it would keep going to a removed endpoint for as
- * long as packets arrive, or past the rules if it began while they were missing. The flows are read from the
- * kernel, so a new process keeps the good ones.
+ * long as packets arrive, or keep bypassing the rules if it began while they were missing. The flows are read
+ * from the kernel, so a new process deletes only those that are stale.
  *
  * Source: `pkg/proxy/conntrack/cleanup.go`.
  */
@@ -34,8 +34,8 @@ export class FlowCleaner {
 
   /**
    * Call it after the rules for `services` have been written. A failure is logged, and tried again next time.
-   * With `hasMoreChanges`, a cleanup waits for the next call, but only once. It is slow on a busy node, and
-   * cheapest when a pod has left all of its Services.
+   * With `hasMoreChanges`, a cleanup is postponed to the next call, but only once. A cleanup is slow on a
+   * busy node, and cheapest when a pod has left all of its Services.
    */
   async clean(
     services: readonly VirtualService[],
@@ -79,7 +79,10 @@ function isStale({ original, actual }: UdpFlow, previous: Frontends, next: Front
   return serving?.every(({ ip, port }) => ip !== actual.ip || port !== actual.port) ?? false
 }
 
-/** Each deletion scans the kernel's whole table, so an endpoint that has left all Services gets only one. */
+/**
+ * The filters that delete the stale flows. Each deletion scans the kernel's whole table, so an endpoint that
+ * has left all Services gets one filter for all of its flows.
+ */
 function filtersFor(stale: readonly UdpFlow[], frontends: Frontends): readonly FlowFilter[] {
   const serving = new Set([...frontends.values()].flat().map(({ ip }) => ip))
   const filters = stale.map(({ original, actual }) =>

@@ -18,10 +18,10 @@ export interface SyncLoopOptions {
 
 const retryBaseMs = 500
 const retryMaxMs = 30_000
-/** Long enough for four retries. */
+/** How long syncs must fail before `failure` reports it. This is long enough for four retries. */
 const failingMaxMs = 10_000
 
-/** A process that can reach the API has usually done so by then. */
+/** The wait before the first `restore`. A process that can reach the API has usually synced by then. */
 const firstRestoreMs = 5_000
 
 export class SyncLoop {
@@ -73,7 +73,7 @@ export class SyncLoop {
 
   /**
    * Calls `restore` once per period until `synced` resolves, so that the rules of an earlier process are
-   * verified too. It does not count as a sync.
+   * verified too. A restore does not count as a sync.
    */
   async restoreUntil(synced: Promise<unknown>, restore: () => Promise<void>): Promise<void> {
     const { clock, maxIntervalMs, onFailure } = this.#options
