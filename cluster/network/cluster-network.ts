@@ -31,9 +31,12 @@ export interface RunningNetwork extends Component {
   readonly kubeletEnv: Readonly<Record<string, string>>
 }
 
-/** Starting or reloading a firewall can delete the cluster's rules. */
+/** How often the host's firewall rules are restored. Starting or reloading a firewall can delete them. */
 const resyncMs = 10_000
-/** A firewall neither edits the cluster's tables nor reaches into the nodes, so those checks are rarer. */
+/**
+ * The nftables tables of the cluster and its nodes are checked only once in this many rounds, because a
+ * firewall neither edits those tables nor reaches into the nodes.
+ */
 const tableRounds = 3
 
 /** @throws CliError E_NETWORK_SETUP */
@@ -89,7 +92,7 @@ async function resyncRules(
     await sleep(pollingClock(platform.clock), resyncMs, signal)
     try {
       if (!runtime.rootless) await restoreHostRules(platform, network, cluster, clusterPaths(dir).run)
-      // Nodes may have been added since the start.
+      // Read the cluster file again, because nodes may have been added since the start.
       const current = round % tableRounds === 0 && readClusterFile(platform.files, dir)?.network
       if (!current) continue
       await keep([hostTable, ...keptNodeTables(current, basePort)])

@@ -16,17 +16,17 @@ export interface RulesInput {
   readonly cluster: ClusterFile
   readonly network: ClusterNetwork
   readonly wanted: WantedNetwork
-  /** Those of all nodes. Empty unless a fault names a pod. */
+  /** The pods of all nodes. Empty unless a fault names a pod. */
   readonly pods: readonly (StoredPod & { readonly node: string })[]
   /** Without br_netfilter, only the bridge's own hook sees the packets between the pods of one node. */
   readonly hasBridgeNetfilter: boolean
-  /** Linux has it from 5.16. */
+  /** Whether nftables has the egress hook, which Linux has from 5.16. */
   readonly hasEgressHook: boolean
 }
 
 type Partition = WantedNetwork['partitions'][number]
 
-/** One end of a connection. An end without a side reaches all sides. */
+/** One end of a connection. `side` is its side of a partition. An end without a side reaches all sides. */
 interface End {
   readonly address: string
   /** A TCP port, or a range of them. */
@@ -36,7 +36,7 @@ interface End {
 
 export const faultTable = 'skedia_faults'
 
-/** The proxy uses the bit 0x4000, and the CNI plugin for hostPorts 0x2000. */
+/** Marks a packet that must be lost. The proxy uses the bit 0x4000, and the hostPort CNI plugin 0x2000. */
 const lostMark = '0x1000'
 
 /** The tables of `node`, or '' if it needs none. The caller defines `$links` as the node's veth devices. */
@@ -59,10 +59,11 @@ export function faultRules(input: RulesInput, node: string): string {
     ...hooks.map((hook) =>
       chain(hook, [
         `type filter hook ${hook} priority -50`,
-        // ARP passes too. A sender that found no neighbour would get an error in place of silence.
+        // Accept neighbor discovery, just as ARP is unaffected. A sender that found no neighbor would get an
+        // error in place of silence.
         'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept',
         ...losses,
-        // A kubelet's probes of its own pods do not pass its link, and no partition stops them.
+        // A kubelet's probes of its own pods do not cross the node's link, so no partition stops them.
         ...(hook === 'forward' ? jumps : onLink(jumps)),
       ]),
     ),
@@ -82,18 +83,26 @@ export function egressTable(devices: string): string {
   return table('netdev', [chain('egress', [hook, `meta mark & ${lostMark} != 0 drop`])])
 }
 
-/** A pod that started after the rules were written has no egress chain yet, so its packets get no mark. */
+/**
+ * The rules that mark a lost packet. A pod that started after the rules were written has no egress chain yet,
+ * so the packets to it are dropped here instead.
+ */
 function markingRules(pods: readonly StoredPod[]): readonly string[] {
   const toPods = pods.flatMap(({ addresses }) => addresses.map((address) => match('d', { address })))
   return [
-    // A local socket takes a drop at the interface for congestion, and its keepalive would never give up.
+    // Drop TCP segments other than a first SYN at once. A local socket takes a drop at the interface for
+    // congestion, and its keepalive would never give up.
     'tcp flags & (syn | ack) != syn drop',
     ...['oifname "eth0"', ...toPods].map((way) => `${way} meta mark set meta mark | ${lostMark} accept`),
     'drop',
   ]
 }
 
-/** A first SYN may pass, because its answer is lost and no application sees it. A datagram may not. */
+/**
+ * Without the egress hook, packets are dropped at once. The exception is the first SYN to a Service, which is
+ * accepted to keep its translation: its answer is lost, so no application sees it. A datagram would be seen,
+ * so it is dropped.
+ */
 const rulesWithoutEgressHook = [
   'tcp flags & (syn | ack) == syn ct status & (dnat | confirmed) == dnat accept',
   'drop',
@@ -110,7 +119,10 @@ function onLink(rules: readonly string[]): readonly string[] {
   return rules.flatMap((rule) => [`iifname "eth0" ${rule}`, `oifname "eth0" ${rule}`])
 }
 
-/** The apiserver of a silent machine is on the host's network, so every other node must keep it out. */
+/**
+ * A partition between all nodes and the apiservers of silent machines. Such an apiserver is on the host's
+ * network, so the nodes' rules must drop its packets.
+ */
 function silenceOf(
   { cluster, network }: RulesInput,
   silentProcesses: readonly string[],
@@ -131,7 +143,7 @@ function partitionChains(ends: readonly End[], name: string): readonly string[] 
   return [...sides.map((side) => chain(`${name}_${side}`, receivers(side))), chain(name, senders)]
 }
 
-/** The most specific come first. */
+/** The ends of a partition, with the most specific first, because the first rule that matches decides. */
 function endsOf({ cluster, network, pods }: RulesInput, partition: Partition): readonly End[] {
   const on = (side: End['side'], ...addresses: readonly (string | undefined)[]) =>
     addresses.flatMap((address) => (address === undefined ? [] : { address, side }))

@@ -30,7 +30,7 @@ export function keptHostTable(network: ClusterNetwork, cluster: ClusterFile): Ke
   return { namespace: ownNamespace, name: hostTableOf(network), rules: hostRules(network, cluster), sysctls }
 }
 
-/** Whether packets from the bridge may be translated to the host's loopback. */
+/** Sets whether packets from the bridge may be translated to the host's loopback. */
 function routeLoopback({ files }: NetworkPlatform, { bridge }: ClusterNetwork, isOn: boolean): void {
   const path = `/proc/sys/net/ipv4/conf/${bridge}/route_localnet`
   if (files.exists(path)) files.write(path, isOn ? '1' : '0', { append: true })
@@ -81,17 +81,18 @@ export async function removeHostRules(
   try {
     await runTool(platform, ['nft', '-f', '-'], { input: hostTablesOf(network).map(tableRemoval).join('') })
   } catch (error) {
-    // The table is written after the bridge. A start that could not create the bridge has left no table.
+    // Ignore the failure if there is no bridge. The table is written after the bridge is created, so a start
+    // that could not create the bridge has left no table.
     if (hasLink(platform, network.bridge)) throw error
   } finally {
     await removeOtherRules(platform, network, runDir)
   }
-  // A deletion also fails if another process was faster, so the list decides.
+  // A deletion also fails if another process was faster, so list the rules to see whether any is left.
   const left = (await listFirewallRules(platform, network)).find(({ isPresent }) => isPresent)
   if (left) throw setupError(`${left.program} did not delete the rule ${left.rule}`)
 }
 
-/** Needs no program and no privilege. */
+/** Whether a network interface exists. The check needs no program and no privilege. */
 export function hasLink({ files }: NetworkPlatform, name: string): boolean {
   return files.exists(`/proc/sys/net/ipv4/conf/${name}`)
 }
@@ -108,7 +109,8 @@ async function removeOtherRules(
 
   const { files } = platform
   if (!files.exists(`${runDir}/ip-forward`)) return
-  // Docker, libvirt or another cluster may have found forwarding enabled, and depend on it now.
+  // Leave forwarding on if there is another bridge. Docker, libvirt or another cluster may have found it
+  // enabled, and depend on it now.
   const { stdout } = await runTool(platform, ['ip', '-oneline', 'link', 'show', 'type', 'bridge'])
   const hasOtherBridge = stdout.split('\n').some((line) => line !== '' && !line.includes(network.bridge))
   if (!hasOtherBridge) files.write(forwardingPath, '0', { append: true })

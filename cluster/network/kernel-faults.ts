@@ -37,11 +37,14 @@ import { PacketFaults } from './packet-faults.ts'
 import { VolumeFaults } from './volume-faults.ts'
 
 type Host = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
-/** All that the supervisor does not apply itself. */
+/** The part of the wanted state that the supervisor does not apply itself. */
 type WantedOfNodes = Omit<WantedState, 'processes' | 'cutLinks' | 'impairments' | 'isolated'>
 type LocatedPod = StoredPod & { readonly node: string }
 
-/** A pod's closed sockets keep its namespace alive, and would send their last segments after the restart. */
+/**
+ * Deletes the links of a node's pods, and its Service rules. A pod's closed sockets keep its namespace alive,
+ * and would otherwise send their last segments after the restart.
+ */
 const eraseNetworkScript = `
   for link in $(ip -o link show type veth | sed -n 's/^[0-9]*: \\(veth[^@:]*\\).*/\\1/p'); do ip link del $link; done
   nft list tables | grep ' kube-proxy$' | sed 's/^/delete /' | nft -f -`
@@ -59,7 +62,7 @@ export class KernelFaults {
   #hasFaults = false
   /** The rules could not be written, and must be tried again. */
   #isStale = false
-  /** Undefined until the first thaw, because a predecessor may have frozen any pod. */
+  /** The frozen targets. Undefined until the first thaw, as a predecessor may have frozen any pod. */
   #frozen: readonly FaultTarget[] | undefined
   #erased: ReadonlySet<string> = new Set()
 
@@ -76,7 +79,7 @@ export class KernelFaults {
     return this.#host.files.exists(this.#marker)
   }
 
-  /** The nodes' best guess at the `uid` of a pod or claim. */
+  /** Guesses the `uid` of a pod or claim from the nodes' files. The newest pod of that name counts. */
   guessUidOf(target: FaultTarget): string | undefined {
     if (target.kind === 'volume') return this.#volumes.soleVolumeOf(target)
     const named = this.#pods().filter(({ namespace, name }) => target.name === `pod/${namespace}/${name}`)
@@ -114,7 +117,8 @@ export class KernelFaults {
       this.#isStale = false
     } catch (error) {
       this.#isStale = true
-      // A broken firewall must not keep a process from being killed or started.
+      // Fail only if the network faults were to change. A broken firewall must not keep a process from being
+      // killed or started.
       if (!deepEqual(network, this.#network)) throw error
       this.#host.log.warn('cannot write the rules of the injected faults', { error })
     }
@@ -135,7 +139,8 @@ export class KernelFaults {
         case 'bit-flip': {
           const evidence = await this.#volumes.flipBit(target)
           if (evidence === undefined) return 'hit nothing'
-          // Most applications read their files only when they start.
+          // Kill the pods that use the volume, because most applications read their files only when they
+          // start.
           killed.push(...this.#pods().filter(({ uid }) => this.#volumes.isUsedBy(target, uid)))
           return { evidence }
         }
@@ -187,7 +192,10 @@ export class KernelFaults {
     this.#host.files.remove(this.#marker)
   }
 
-  /** A fault ends with its pod or volume, and a pause once the kubelet has replaced the containers. */
+  /**
+   * Whether a fault has lost its target. A fault ends with its pod or volume, and a pause ends once the
+   * kubelet has replaced the containers.
+   */
   isGone(target: FaultTarget, { kind }: ActiveFault): boolean {
     const { files, processes } = this.#host
     if (target.kind !== 'pod') return target.kind === 'volume' && !this.#volumes.hasDisk(target)
@@ -219,13 +227,14 @@ export class KernelFaults {
     const readText = (path: string) => files.readText(path === mountInfoPath ? mountInfo : path)
     for (const part of ['containers', 'pods', 'sandboxes'])
       await unmountUnder({ files: { ...files, readText }, processes }, `${this.#rootOf(node)}/${part}`)
-    // The kubelet tries such a disk again for each pod that needs it, and reports the failure there.
+    // A disk that cannot be mounted is only logged. The kubelet tries it again for each pod that needs it,
+    // and reports the failure there.
     for (const error of wasCut ? await this.#volumes.remount(target) : [])
       this.#host.log.warn('a node boots without one of its disks', { node, error })
     try {
       recordPowerLoss(files, this.#rootOf(node))
     } catch (error) {
-      // A node must also be able to lose power while the host's disk is full.
+      // Only warn, because a node must also be able to lose power while the host's disk is full.
       this.#host.log.warn('a node keeps its boot id and its /run', { node, error })
     }
   }

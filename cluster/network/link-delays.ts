@@ -11,7 +11,7 @@ export interface DelayedLink {
   readonly delayMs: number
 }
 
-/** netem's default of 1,000 would turn a long delay of a busy link into loss. */
+/** The length of netem's queue. Its default of 1,000 would turn a long delay of a busy link into loss. */
 const queuedPacketsMax = 100_000
 
 /**
@@ -44,7 +44,7 @@ export class LinkDelays {
   /** The links as JSON. Undefined while the kernel's state is unknown. */
   #applied: string | undefined
 
-  /** The record lists the links that may be delayed, so that another process can restore them. */
+  /** `recordPath` lists the links that may be delayed, so that another process can undo the delays. */
   constructor(host: NetworkPlatform, recordPath: string) {
     this.#host = host
     this.#recordPath = recordPath

@@ -22,14 +22,14 @@ export function uplinkOf({ bridgeAddress }: ClusterNetwork): string {
 
 /**
  * The address of `host.skedia.internal`. On a single machine it leads to the host's loopback. The bridge of
- * several machines is open to their network, so there it is only the bridge's own address.
+ * several machines is open to their network, so there the name stands for the bridge's own address.
  */
 export function hostAddressOf({ network, machine }: ClusterFile): string {
   if (network === undefined) return '127.0.0.1'
   return machine ? network.bridgeAddress : `${uplinkOf(network)}.2`
 }
 
-/** The ports that `host.skedia.internal` does not reach, because health endpoints are among them. */
+/** The cluster's own ports. They include health endpoints, so `host.skedia.internal` must not reach them. */
 export function ownPortsOf({ basePort }: Pick<ClusterFile, 'basePort'>): string {
   return `${basePort + 1}-${basePort + portBlockSize - 1}`
 }
@@ -49,7 +49,7 @@ export function hostTableOf(network: ClusterNetwork): string {
   return `skedia_${network.bridge.slice(2, 8)}`
 }
 
-/** The cluster's table, and the one that `f1` writes. */
+/** The cluster's table, and the table of load balancers, which the process `f1` writes. */
 export function hostTablesOf(network: ClusterNetwork): readonly string[] {
   return [hostTableOf(network), balancerTableOf(network.balancerCidr)]
 }
@@ -79,8 +79,8 @@ export function hostLines(network: ClusterNetwork): readonly string[] {
 }
 
 /**
- * An address keeps its MAC address, so that no neighbor's cache goes stale. A bridge would otherwise take the
- * lowest among its ports, which changes as nodes come and go.
+ * Derives a MAC address from an IP address, so that it never changes and no neighbor's cache goes stale. A
+ * bridge would otherwise take the lowest MAC address among its ports, which changes as nodes come and go.
  */
 function macOf(ipv4: string): string {
   return ['02:73', ...ipv4.split('.').map((byte) => Number(byte).toString(16).padStart(2, '0'))].join(':')
@@ -140,7 +140,7 @@ export function hostRules(
 ): string {
   const fromBridge = `iifname "${network.bridge}"`
   const toHost = `${fromBridge} ip daddr ${uplinkOf(network)}.2 meta l4proto { tcp, udp }`
-  // Servers on the loopback often accept only clients from there.
+  // The source is translated to 127.0.0.1 too, because servers on the loopback often accept no other client.
   const loopback = `
     chain prerouting {
       type nat hook prerouting priority dstnat
@@ -193,7 +193,7 @@ export function nodeRules(network: ClusterNetwork, basePort: number): string {
       type nat hook output priority -110
       ip daddr 127.0.0.0/8 meta l4proto { tcp, udp } th dport 53 dnat to ${dnsAddress}
     }${aliasChains(network, { basePort, target: bridgeAddress })}`
-  // Up to release 0.6.0, the first chain had a table of its own.
+  // Up to release 0.6.0, `stub_resolver` was a table of its own, which an upgraded node may still have.
   return tableReplacement(nodeTable, chains) + tableRemoval('stub_resolver')
 }
 

@@ -75,13 +75,13 @@ export async function endGracePeriods(platform: CleanupPlatform, target: Cleanup
   await signalPods(platform, pods, 'SIGKILL')
 }
 
-/** Every process that would restore the host rules must have stopped. */
+/** Kills the pods and removes the host rules. Any process that would restore them must have stopped. */
 export async function endPodsAndRules(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
   await endPods(platform, target)
   if (target.cluster.runtime.rootless) return
   await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
-  // The directory of a stopped cluster may be copied, so its disk images must be complete.
+  // Unmount the disk images so that they are complete, because a stopped cluster's directory may be copied.
   for (const rootDir of nodeDirectories(platform, target)) await unmountVolumeDisks(platform, rootDir)
 }
 
@@ -213,10 +213,11 @@ function removeLogLinks(platform: CleanupPlatform, target: CleanupTarget): void 
   for (const path of [...containers, ...pods]) platform.files.remove(path)
 }
 
-/** The containers must have exited. */
+/** Removes the runtimes' state of the cluster's containers, which must have exited. */
 function removeRuntimeState(platform: CleanupPlatform, target: CleanupTarget): void {
   const { nodes } = clusterPaths(target.dir)
-  // Additional runtimes use `/run/skedia-<handler>`. The PID files of system services have that prefix too.
+  // Additional runtimes use the directory `/run/skedia-<handler>`. The PID files of system services have that
+  // prefix too, so take only directories.
   const others = listOr(platform, '/run').filter(
     (name) => name.startsWith('skedia-') && statType(platform, `/run/${name}`) === 'directory',
   )
@@ -265,7 +266,7 @@ async function removeCgroups(platform: CleanupPlatform, target: CleanupTarget): 
     if (busy === undefined) break
     if (clock.monotonicMs() > deadlineMs) throw new Error(`${busy} is in use`)
   }
-  // Other clusters may be below the common parent.
+  // The common parent stays if other clusters have cgroups below it.
   for (const root of cgroupRoots(platform)) removeUnlessBusy(`${root}/skedia`)
 }
 

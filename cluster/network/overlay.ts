@@ -33,7 +33,7 @@ export async function ensureOverlay(
     ['ip'],
     [
       `link add ${link} type vxlan id ${firstVni + network.index} local ${machine.address} dstport ${vxlanPort}`,
-      // The link outlives a change of this machine's address.
+      // The link outlives a change of this machine's address, so set the address each time.
       `link set ${link} type vxlan local ${machine.address}`,
       `link set ${link} mtu ${mtu} master ${network.bridge} up`,
       ...routes,

@@ -15,7 +15,7 @@ import { ownNamespace } from './table-keeper.ts'
 
 type Host = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 
-/** Replaces the tables in one transaction. It names only those that exist, as a kernel may lack a family. */
+/** Replaces the tables in one transaction. It deletes only existing ones, as a kernel may lack a family. */
 const replaceTables = String.raw`{
     nft list tables | sed -n 's/.* ${faultTable}$/delete &/p'
     echo "define links = { $(sed -n 's/^ *\(veth[^:]*\):.*/\1,/p' /proc/net/dev) eth0 }"
@@ -69,7 +69,8 @@ export class PacketFaults {
     try {
       await write()
     } catch (error) {
-      // Either the kernel has no egress hook, or a pod's link was deleted after it had been listed.
+      // Either the kernel has no egress hook, or a pod's link was deleted after it had been listed. Test for
+      // the hook, and try again.
       const check: Command = ['unshare', '--net', 'nft', egressTable('{ lo }')]
       this.#hasEgressHook = (await tryTool(this.#host, check)) !== undefined
       await write()

@@ -23,7 +23,7 @@ export class VolumeFaults {
   admit(kind: 'power-cut' | 'full-disk' | 'bit-flip', owner: FaultTarget): void {
     if (this.hasDisk(owner)) return
     const createsDisks = this.#found.cluster.nodeSettings?.volumeType === 'disk'
-    // The application may have its claims on other nodes.
+    // A node without disks is no mistake here, because the application may have its claims on other nodes.
     if (kind === 'power-cut' && createsDisks) return
     throw new FaultRefused(
       'E_USAGE',
@@ -38,7 +38,10 @@ export class VolumeFaults {
     return this.#disksOf(owner).length > 0
   }
 
-  /** Undefined if several volumes were created for claims of this name, as with `reclaimPolicy: Retain`. */
+  /**
+   * The volume of a claim. Undefined if there is none, or if several were created for claims of this name, as
+   * with `reclaimPolicy: Retain`.
+   */
   soleVolumeOf(claim: FaultTarget): string | undefined {
     const [first, second] = this.#volumesOf().filter((one) => `pvc/${claimOf(one)}` === claim.name)
     return second ? undefined : first?.name.split('_')[0]
@@ -49,7 +52,7 @@ export class VolumeFaults {
     const disks = this.#volumesOf(owner).flatMap((one) => (one.disk ? claimOf(one) : []))
     const done = kind === 'power-cut' ? 'dropped the unsynced data of' : 'filled the disk of'
     const parts = [disks.length > 0 ? `${done} ${disks.join(', ')}` : 'no claim has a disk on it']
-    // A pod can share the directory of any node.
+    // Name the directories of all nodes, because a pod can share the directory of any node.
     const directories = this.#volumesOf().flatMap((one) => (one.disk ? [] : claimOf(one)))
     if (kind === 'power-cut' && directories.length > 0)
       parts.push(`syncing was not tested for the directories ${directories.join(', ')}`)
@@ -90,7 +93,7 @@ export class VolumeFaults {
     return this.#disksOf({ kind: 'pod', name: uid, uid }).some(({ image }) => images.includes(image))
   }
 
-  /** Without an owner, those of the whole cluster. */
+  /** The volumes of `owner`, or else those of the whole cluster. */
   #volumesOf(owner?: FaultTarget): readonly StoredVolume[] {
     const { cluster, dir } = this.#found
     const nodes = owner && 'node' in owner ? [owner] : (cluster.network?.nodes ?? [])

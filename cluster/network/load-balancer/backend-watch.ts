@@ -23,9 +23,7 @@ type WatchPlatform = Pick<Platform, 'clock' | 'log' | 'network'>
 const suspiciousSilenceMs = 20
 /** If a health check takes longer than this, the load balancer looks at the backend's process. */
 const lateCheckMs = 50
-/**
- * TCP doubles its timeout with each loss, so three losses in a row stall a connection for about this long.
- */
+/** Three losses in a row stall a connection for about this many round trips, as TCP doubles its timeout. */
 const roundTripsPerStall = 16
 
 /** Runs until `signal` aborts. */
@@ -67,8 +65,8 @@ export async function watchBackend(
 }
 
 /**
- * Waits for the next health check. The wait ends early if a client's request is unanswered. That is looked
- * for only after recent requests, so an idle backend costs no extra timer.
+ * Waits for the next health check. The wait ends early if a client's request is unanswered. Such requests are
+ * looked for only if a client has sent something recently, so an idle backend costs no extra timer.
  */
 async function untilCheckIsDue(clock: Clock, backend: Backend, signal: AbortSignal): Promise<void> {
   const looks = clock.monotonicMs() - backend.lastRequestMs < silencesMs.requests ? 5 : 1
@@ -121,7 +119,7 @@ async function checkOnce(
   let observing: AbortController | undefined
   const observeProcess = (): void => {
     observing = new AbortController()
-    // It rejects when the health check ends first.
+    // The promise rejects if the health check ends first, which is not an error.
     evictIfStopped({ clock, log }, watch, startMs, observing.signal).catch(() => {})
   }
   let overdue = clock.setTimer(timeout.ms, onOverdue)
@@ -174,7 +172,7 @@ async function evictIfStopped(
 function recordLatency({ backend, timeout }: BackendWatch, tookMs: number): void {
   // The latency of a backend that is recovering says nothing about the load of the machine.
   if (backend.health.kind === 'dead') return
-  // A single slow check that was still in time is ignored too, because any election in the store causes one.
+  // Ignore a single slow check that was still in time, because any election in the store causes one.
   timeout.record(tookMs < timeout.ms ? Math.min(tookMs, backend.lastCheckTookMs) : tookMs)
   backend.lastCheckTookMs = tookMs
 }

@@ -48,7 +48,7 @@ interface BalancerPlatform
 /** By the state that ps(1) prints. A wait for the disk is `D` on Linux and `U` on macOS. */
 const activityByState: Readonly<Record<string, Activity>> = { R: 'busy', D: 'blocked', U: 'blocked' }
 
-/** The service keeps one warning for `await-warning`. Until that is collected, further warnings are lost. */
+/** The service keeps one warning for `await-warning`. Further ones are lost until it is collected. */
 export function createBalancerService(host: BalancerPlatform): BalancerService {
   let warned = deferred<BalancerReply>()
   const log: Log = {

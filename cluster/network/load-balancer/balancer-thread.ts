@@ -14,9 +14,9 @@ import {
 } from './balancer-service.ts'
 
 /**
- * The thread loads its code at once, while the caller prepares the cluster. A watchdog may find that the
- * installed files have been replaced or removed, so that the thread cannot start. The cluster still needs its
- * API endpoint, so the load balancer then runs on the caller's thread.
+ * The thread loads its code at once, while the caller prepares the cluster. The thread cannot start if the
+ * installed files have been replaced or removed, as can happen before a watchdog takes over. The cluster
+ * still needs its API endpoint, so the load balancer then runs on the caller's thread.
  */
 export function startBalancerThread(
   platform: Platform,

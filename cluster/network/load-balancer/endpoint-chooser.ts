@@ -13,9 +13,11 @@ export class EndpointChooser {
   readonly #clock: Clock
   readonly #nodes: SilentNodes
   readonly #onChange: () => void
+  /** The round-robin position of each port. */
   readonly #turns = new WeakMap<PublishedPort, number>()
   /** The clients that have session affinity, with the least recently seen one first. */
   readonly #clients = new Map<string, { readonly endpoint: Endpoint; readonly usedMs: number }>()
+  /** Staggers the first turns, so that a port whose definition was replaced does not always start at 0. */
   #choices = 0
 
   /** `onChange` is called when a client gets another endpoint. */
@@ -43,16 +45,19 @@ export class EndpointChooser {
     const bound = isBound ? targets.findIndex((one) => isSame(one, known.endpoint)) : -1
     const turn = port.kind === 'HostPort' ? 0 : (this.#turns.get(port) ?? this.#choices++)
     if (bound < 0) this.#turns.set(port, turn + 1)
+    // A node that was silent recently is `reachable` but not `preferred`. Its endpoints keep their bound
+    // clients, but for other clients they are only a fallback.
     const preferred = this.#nodes.preferred(targets)
     const first = bound < 0 ? targets.findIndex((one) => one === preferred[turn % preferred.length]) : bound
     const order = [...targets.slice(first), ...targets.slice(0, first)]
-    // The client may open a second connection before this one is established.
+    // Record the affinity now, because the client may open a second connection before this one is
+    // established.
     if (order[0]) this.#bind(port, client, order[0])
     return order
   }
 
   /**
-   * Moves a client away from an endpoint that did not accept it, and returns the next endpoint to try. If
+   * Fails a client over from an endpoint that did not accept it, and returns the next endpoint to try. If
    * another connection of the same client has moved the client already, the result is that endpoint.
    */
   leave(port: PublishedPort, client: string, { from, to }: Record<'from' | 'to', Endpoint>): Endpoint {

@@ -43,7 +43,7 @@ export function entryChooserOf({
     const countFrom = (source: string): number =>
       targets.filter(({ ip, port, node }) => {
         const pod = podAt.get(ip)
-        // A node applies the policies of its own pods before it masquerades.
+        // A node applies the policies of its own pods before it masquerades, so they see the host's address.
         const host = node === source ? bridgeAddress : source
         return pod === undefined || admitsHost(policies, pod, { host, protocol, port })
       }).length

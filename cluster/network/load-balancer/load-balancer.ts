@@ -82,7 +82,7 @@ export async function startLoadBalancer(
   const [listener, ...others] = await listenAll(platform, config, (client) => {
     if (!clients.admit()) return client.cancel()
     tasks.run('connection', async (signal) => {
-      const backend = await pass(platform, pool, client, signal).finally(() => clients.leave())
+      const backend = await proxyConnection(platform, pool, client, signal).finally(() => clients.leave())
       if (backend) connections.add(1, { backend: backend.name })
     })
   })
@@ -139,7 +139,7 @@ class Clients {
 
   constructor(platform: LoadBalancerPlatform, socketsMax: number) {
     this.#platform = platform
-    // Each client also has a socket to its backend.
+    // Each client takes two sockets: its own, and one to its backend.
     this.#countMax = Math.floor(socketsMax / 2)
     this.#leftMs = platform.clock.monotonicMs()
   }
@@ -172,7 +172,7 @@ class Clients {
 }
 
 /** Proxies one connection until it closes, and returns its backend. */
-async function pass(
+async function proxyConnection(
   platform: LoadBalancerPlatform,
   pool: BackendPool,
   client: ByteConnection,

@@ -152,9 +152,7 @@ class PortPublisher implements Publisher {
     for (const { relay } of this.#open.values()) await relay?.close()
   }
 
-  /**
-   * Syncs whenever `factsOf` an object changes. It returns a falsy value for an object that is irrelevant.
-   */
+  /** Syncs whenever `factsOf(object)` changes. `factsOf` returns a falsy value for an irrelevant object. */
   #follow<T>(informer: Informer<T>, factsOf: (object: T) => unknown): Informer<T> {
     const touchIf = (isRelevant: unknown): void => void (isRelevant && this.#queue.add('all'))
     informer.onChange({
@@ -196,7 +194,7 @@ class PortPublisher implements Publisher {
     return service !== undefined && isPublished(service)
   }
 
-  /** Serves what the previous process saved. If a port cannot be opened, the first sync reports that. */
+  /** Serves what the previous process saved. If a port cannot be opened, the first sync reports the error. */
   async #resume(): Promise<void> {
     const saved = this.#lastKnown.read()
     if (saved?.host !== this.#config.host) return

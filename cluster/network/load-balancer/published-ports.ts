@@ -31,7 +31,7 @@ export interface Destination {
   readonly id: string
   /** The endpoints that get new flows. */
   readonly targets: readonly Endpoint[]
-  /** The endpoints that keep their open UDP flows. */
+  /** The endpoints that keep their open UDP flows, even if they are terminating and get no new ones. */
   readonly serving: readonly Endpoint[]
   readonly affinitySeconds: number | undefined
   /** The CIDRs of permitted clients. Empty permits all. */
@@ -150,7 +150,7 @@ function destinationsIn(
   { services, slices, nodes, ingress }: ClusterView,
   isEntry: (node: Node) => boolean = () => true,
 ): (service: Service, port: ServicePort) => Destination {
-  // A dual-stack Service is reached over IPv4.
+  // IPv4 comes last and replaces IPv6, so a dual-stack Service is reached over IPv4.
   const resolved = new Map<string, VirtualService>()
   for (const family of ['IPv6', 'IPv4'] as const)
     for (const one of virtualServices(services, slices, { family, name: '', zone: '', ownAddresses: [] }))
@@ -165,7 +165,7 @@ function destinationsIn(
     all.map((target) => ({ ...target, node: nodeAt.get(target.ip) }))
   const entries = real.filter(isEntry)
   const excluded = new Set(real.filter((node) => !isEntry(node)).map(addressOf))
-  // A node that is not Ready may have outdated rules.
+  // Prefer the Ready nodes, because the others may have outdated rules.
   const gateways = (entries.some(isReady) ? entries.filter(isReady) : entries).flatMap(
     (node) => addressOf(node) ?? [],
   )
@@ -186,7 +186,8 @@ function destinationsIn(
     const direct = { ...common, targets, serving: located(found?.serving) }
     if (!nodePort) return direct
     const through = (ips: readonly string[]) => ips.map((ip) => ({ ip, port: nodePort, node: ip }))
-    // Only a node knows the way to the endpoints of another proxy, or to one such as `host.skedia.internal`.
+    // Enter through a node if only a node knows the way: to the endpoints of another proxy, or to an endpoint
+    // such as `host.skedia.internal`.
     if (!found || targets.some(({ node }) => !node))
       return { ...common, targets: through(gateways), serving: through(gateways) }
     const chosen = canForward && chooseEntries ? chooseEntries({ protocol, targets, gateways }) : []
@@ -222,7 +223,7 @@ function ofPod({ host, nodes }: ClusterView, owner: Pod): readonly PortClaim[] {
   )
   return ports.flatMap(({ protocol = 'TCP', hostPort, hostIP = '', containerPort }): readonly PortClaim[] => {
     if (!hostPort || (protocol !== 'TCP' && protocol !== 'UDP')) return []
-    // A port that names an address must not become reachable at others.
+    // A hostPort with a `hostIP` must not become reachable at other addresses, so it stays on the loopback.
     const isUnbound = ['', '0.0.0.0', '::'].includes(hostIP)
     const serving = [{ ip, port: containerPort, node: status.hostIP }]
     const port: PublishedPort = {

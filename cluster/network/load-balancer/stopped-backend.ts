@@ -40,7 +40,7 @@ export async function hasStopped(
 ): Promise<boolean> {
   const isIdle = (): boolean =>
     clock.monotonicMs() - backend.lastDataMs >= lookEveryMs && activity() === 'idle'
-  // A busy apiserver is spared the handshake of a new connection.
+  // Wait until the process is idle, to spare a busy apiserver the handshake of a new connection.
   while (!isIdle()) await sleep(clock, lookEveryMs, signal)
   const client = newClient()
   signal.addEventListener('abort', () => client.close(), { once: true })
@@ -55,7 +55,8 @@ export async function hasStopped(
   for (let score = 0; score < idleLooks; ) {
     await sleep(clock, lookEveryMs, signal)
     if (responding.has(backend)) return false
-    // Until another backend has responded, the load balancer itself may be the one that is late.
+    // An idle process counts only once another backend has responded. Until then, the load balancer itself
+    // may be the one that is late.
     score = Math.max(0, score + (responding.size > 0 && isIdle() ? 1 : -1))
   }
   return true

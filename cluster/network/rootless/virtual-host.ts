@@ -125,7 +125,8 @@ export async function removeVirtualHost(platform: NamespacePlatform, dir: string
   const anchor = findVirtualHost(platform, dir)?.pid ?? (await findShim(platform, dir))
   const namespace = anchor === undefined ? undefined : userNamespaceOf(files, anchor)
   const deadlineMs = clock.monotonicMs() + exitTimeoutMs
-  // The kernel reuses namespace ids. Killing the anchor last keeps this one from being freed meanwhile.
+  // The anchor is the process that identifies the namespace. The kernel reuses namespace ids, so the anchor
+  // is killed last, which keeps the id from being freed meanwhile.
   while (anchor !== undefined && namespace !== ownNamespace && processes.find(anchor) !== undefined) {
     const others = files
       .list('/proc')
@@ -141,7 +142,7 @@ export async function removeVirtualHost(platform: NamespacePlatform, dir: string
   files.remove(clusterPaths(dir).virtualHost)
 }
 
-/** Containers outlive a holder that was killed. Their shims then identify the namespace. */
+/** Finds a shim, which identifies the namespace if the holder was killed and its containers live on. */
 async function findShim(platform: NamespacePlatform, dir: string): Promise<number | undefined> {
   const pathsIn = (path: string): readonly string[] =>
     platform.files.exists(path) ? platform.files.list(path).map((name) => `${path}/${name}`) : []
