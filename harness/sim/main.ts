@@ -23,7 +23,7 @@ const repeatEvery = 20
 /** Above this number of seeds, progress is shown instead of one line per seed. */
 const listedMax = 100
 
-/** A search that is killed loses the results of at most this long. */
+/** How often results are saved, so that a search that is killed loses few of them. */
 const saveEveryMs = 10_000
 
 const { processes, files, clock, random } = createNodePlatform({ component: 'sim', logLevel: 'error' })
@@ -145,7 +145,8 @@ function conclude(options: Options, tally: Tally, { first, second }: Traces, cov
   const repeats = second.size > 0 ? `; ${second.size} ran in a second process with ${traces}` : ''
   print(`${tally.summary(different.length)}${repeats}\n`)
   if (isViolated) return 1
-  // A search generates thousands of scenarios, and a few of them test too little.
+  // A search generates thousands of scenarios, and a few of them test too little. So one conclusive run
+  // suffices for a search, while given seeds and scenarios must all be conclusive.
   const { held, unknown, cutShort } = tally.results
   const isConclusive = 'items' in options.work && !options.onlySums ? unknown === 0 : held + cutShort > 0
   return isConclusive && isCovered ? 0 : 2

@@ -19,7 +19,7 @@ function cpuMs(): number {
   return (user + system) / 1000
 }
 
-/** A violation is reported only after shrinking, and one attempt at a livelock can take a minute. */
+/** The budget of shrinking, which delays the report. One attempt at a livelock can take a minute. */
 const shrinkCpuMsMax = 180_000
 
 const aims = new Aims()
@@ -44,7 +44,8 @@ async function runAll(batch: Batch): Promise<void> {
   const onStart = (failRun: typeof fail): void => {
     fail = failRun
   }
-  // One bug fails many seeds, and shrinking costs dozens of runs.
+  // Shrink only the first failure of each group. One bug fails many seeds, and shrinking costs dozens of
+  // runs.
   const shrunk = new Set<string>()
   const groupOf = batch.groupsByCause ? causeOf : undefined
   for await (const { item, strategy } of itemsOf(batch.work)) {
@@ -65,7 +66,7 @@ async function runAll(batch: Batch): Promise<void> {
     const shrinks = batch.shrinks && group !== undefined && !shrunk.has(group)
     const smallest = shrinks ? await shrink(layer, result, { onStart }, hasTime, groupOf) : result
     if (group) shrunk.add(group)
-    // Recording would slow down the search, so a run that gets a report is repeated.
+    // Recording would slow down the search, so a run that gets a report is repeated with recording.
     const isReported = batch.keepsRuns || (isViolated && batch.records)
     const recorded = isReported
       ? await layer.run(smallest.run.scenario, { untilMs, onStart, isRecorded: true })

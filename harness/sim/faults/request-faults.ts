@@ -96,7 +96,8 @@ export class RequestFaults {
   }
 
   /**
-   * Records that some process may act on the present state for `durationMs` longer. Returns that duration.
+   * Records that some process may act on the present state for `durationMs` longer. This holds `horizonMs`
+   * back, so that the invariants excuse such stale writes. Returns `durationMs`.
    */
   noteDelay(durationMs: number): number {
     const { nowMs } = this.#simulation.world
@@ -109,7 +110,7 @@ export class RequestFaults {
     this.#delays.push({ startMs, endMs: this.#simulation.world.nowMs })
   }
 
-  /** The time before which every change has reached every cache. Overlapping delays add up. */
+  /** The *horizon*: the time before which every change has reached every cache. Overlapping delays add up. */
   horizonMs(): number {
     const { usualLagMs } = this.#options
     let horizonMs = this.#simulation.world.nowMs - usualLagMs
@@ -125,7 +126,7 @@ export class RequestFaults {
 
   #allDelays(): Delay[] {
     const { recoveryMs, strikes } = this.#options
-    // A process that restarts begins with fresh caches.
+    // A restart causes no delay, because the new process begins with fresh caches.
     const isRestart = ({ fault, targets }: Injection): boolean =>
       (fault.kind === 'kill' || fault.kind === 'stop') &&
       targets.every((name) => isOfKind(name, 'controller-manager', 'scheduler', 'kubelet'))

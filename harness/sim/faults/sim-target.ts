@@ -47,7 +47,7 @@ interface Site extends SimParts {
   readonly slot: Slot
 }
 
-/** Undefined if the fault hit nothing. */
+/** Undoes a fault. Undefined if the fault hit nothing. */
 type Removal = (() => void) | undefined
 
 /** A nemesis that logs its faults, and for which an error is a violation. */
@@ -177,7 +177,7 @@ function fillDisk({ slot, store, overrides }: Site): Removal {
   return together([undo, notifyBackend])
 }
 
-/** For one-time operations that are not undone. */
+/** The removal of a one-time operation, which undoes nothing. */
 function lasting(isDone: boolean | undefined): Removal {
   return isDone ? () => {} : undefined
 }

@@ -82,7 +82,7 @@ export class DurableLog {
     }
   }
 
-  /** Segments are preallocated, so the next one counts only once it has a frame. */
+  /** Moves on to the next segment once it has a frame. Being preallocated, the file exists earlier. */
   #enterNextSegment(): boolean {
     const bytes = this.#disk.durableBytes(this.#nextPath)
     const result = bytes && decodeSegmentHeader(bytes)

@@ -30,7 +30,7 @@ export class Refinement {
   }
 }
 
-/** Most events do not change the model's state. */
+/** Whether a step leaves the model's state unchanged, as most do. */
 function isStuttering({ before, after, records, sent }: Step): boolean {
   const isSame =
     after.role === before?.role &&

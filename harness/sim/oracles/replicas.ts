@@ -1,6 +1,6 @@
 /**
- * Members that have applied the same entry hold the same state, whether they got there by the log, by a
- * snapshot or by a restart. The digest covers keys, leases, membership and alarms.
+ * Checks that members that have applied the same entry hold the same state, whether they got there by the
+ * log, by a snapshot or by a restart. The digest covers keys, leases, membership and alarms.
  */
 import { crc32c } from '../../../lib/platform/encoding/crc32c.ts'
 import type { KeyValue } from '../../../store/client/index.ts'
@@ -14,7 +14,7 @@ type ChangeListener = (kv: KeyValue, isDeleted: boolean) => void
 
 export class Replicas {
   readonly #violate: Violate
-  /** By applied index. */
+  /** By applied index, the digest of the first member that reached that index. */
   readonly #digests = new Map<number, { readonly name: string; readonly digest: number }>()
   readonly #listeners: ChangeListener[] = []
   #revision = 1

@@ -4,7 +4,7 @@ import { merged } from '../../../lib/trace/records.ts'
 import type { EventRecord } from '../../../lib/trace/trace.ts'
 import { countBefore } from '../../checkers/sorted.ts'
 
-/** A checker of histories can find a violation long after it happened. */
+/** How many events are held in full. A checker of histories can find a violation long after it happened. */
 const recentMax = 100_000
 const kept = { before: 3_000, after: 300, elections: 3_000 }
 
@@ -33,7 +33,10 @@ export class EventLog {
   }
 }
 
-/** Roughly what a real cluster would have recorded. */
+/**
+ * Keeps the elections, the membership changes, and the events that are not Raft's. That is roughly what a
+ * real cluster would have recorded.
+ */
 function electionsIn(events: readonly TraceEvent[]): readonly TraceEvent[] {
   const states = new Map<string, MemberState>()
   const isKept = (event: TraceEvent): boolean => {

@@ -36,7 +36,7 @@ export class ModelLink {
     this.#server = server
   }
 
-  /** A request that was sent can take effect after its caller has given up or died. */
+  /** Sends a request to the model. The request can take effect even after its caller has given up or died. */
   call<T>({ serve, timeoutMs, signal, lost }: Call<T>): Promise<T> {
     const { process, faults } = this
     const { loop } = this.#simulation.world
@@ -65,7 +65,7 @@ export class ModelLink {
     return untilAborted(response, signal)
   }
 
-  /** Resolves when watch events that the server sends now have arrived. */
+  /** Resolves when watch events that the server sends now have arrived, but not while `isStalled()`. */
   async deliver(isStalled: () => boolean): Promise<void> {
     const { faults, process } = this
     const link = this.#simulation.world.network.links.faults(this.#server, process.name)
@@ -74,7 +74,7 @@ export class ModelLink {
     while (link.isCut || isStalled()) await sleep(process.platform.clock, stallPollMs)
   }
 
-  /** Undefined if the message is lost. */
+  /** How long a message takes. Undefined if it is lost. */
   #transitUs(from: string, to: string): number | undefined {
     const { faults } = this
     const link = this.#simulation.world.network.links.faults(from, to)

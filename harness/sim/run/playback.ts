@@ -20,10 +20,16 @@ import type { Problem, Simulation } from './simulation.ts'
 import { WriteTracker } from './write-tracker.ts'
 import type { Violate } from '../../checkers/verdict.ts'
 
-/** A controller that has missed both the creation and the deletion of a pod waits five minutes for it. */
+/**
+ * The deadline for convergence. It is long, because a controller that has missed both the creation and the
+ * deletion of a pod waits five minutes for that pod.
+ */
 const convergeWithinMs = 400_000
 
-/** Components that undo each other's writes would take hours of CPU time to reach a virtual deadline. */
+/**
+ * This many changes of one object are a violation. Components that undo each other's writes would take hours
+ * of CPU time to reach a virtual deadline.
+ */
 const changesPerNameMax = 5000
 
 const loggedChangesMax = 200
@@ -38,6 +44,7 @@ export interface PlaybackOptions extends Pick<UserContext, 'nodes' | 'guests'> {
   readonly clients: readonly ApiClient[]
   /** The running components, by the names of their invariants. */
   readonly components: readonly string[]
+  /** The time before which every change has reached every cache. */
   readonly horizonMs: () => number
 }
 
@@ -46,7 +53,7 @@ export class Playback {
   readonly #simulation: Simulation
   readonly #options: PlaybackOptions
   readonly #users: Users
-  /** The current decision of each signal, and the decision of each write that has been sent. */
+  /** The current `Decision` of each reconcile, by its signal, and that of each sent write, by its origin. */
   readonly #decisions = new WeakMap<AbortSignal | Origin, Decision>()
   readonly #checkRequest: (write: Write) => void
   #phase: 'setting up' | 'acting' | 'finishing' | 'done' = 'setting up'
@@ -114,7 +121,10 @@ export class Playback {
     this.#simulation.background('users', play())
   }
 
-  /** Resolves when no user and no component has anything left to do, and `findMore` finds nothing. */
+  /**
+   * Resolves when no user and no component has anything left to do, and `findMore` finds no problem.
+   * `findWork` asks each invariant what its component has yet to do.
+   */
   async converge(findMore: () => Problem | Promise<Problem> = () => undefined): Promise<void> {
     const { objects, components } = this.#options
     const workOf = (names: readonly string[]) =>

@@ -39,7 +39,7 @@ export function changeOfVerdict(kept: Run, replayed: Run): string | undefined {
   return before === now ? undefined : `the verdict has changed: it was saved as ${before}, and is now ${now}`
 }
 
-/** Most layers record no operations, so those alone would make all of their runs look the same. */
+/** What a run observed. Most layers record no operations, so the history alone cannot tell runs apart. */
 function observationsOf({ history, strikes, samples, verdict }: Run): string {
   const violations = verdict.violations.map(({ checker, atMs }) => [checker, atMs])
   return JSON.stringify([history.operations, strikes, samples, violations])

@@ -1,5 +1,5 @@
 /**
- * Runs one scenario, from empty disks to a verdict:
+ * Runs one scenario of the layer `store` or `plane`, from empty disks to a verdict:
  *
  *     start ── clients and faults ──┬── recovery ── last reads ── final fault (store) ─┬── history check
  *                                   └ faultsEndMs                 convergence (plane)  │
@@ -41,9 +41,13 @@ export interface RunOptions extends LayerRunOptions {
 interface Parts {
   readonly simulation: Simulation
   readonly store: StoreCluster
+  /** The simulated administrator, who adds and removes members, for example. */
   readonly operator: Operator
+  /** Injects the faults of the schedule. */
   readonly nemesis: Nemesis
+  /** The clients whose history is recorded and checked. */
   readonly workload: Workload
+  /** The Kubernetes components. Undefined if the store runs alone. */
   readonly plane: Plane | undefined
 }
 
@@ -54,7 +58,7 @@ export async function runScenario(
   const parts = await assemble(scenario, options)
   const { simulation } = parts
   const playing = play(scenario, parts, options)
-  // Check periodically, to stop early after a violation.
+  // Check the history at doubling intervals, to stop early after a violation.
   for (let atMs = firstCheckMs; atMs <= scenario.settings.faultsEndMs; atMs *= 2) {
     simulation.outside.clock.setTimer(atMs, () => {
       if (evaluate(scenario, parts).verdict?.result === 'violated') simulation.world.loop.stop()
@@ -106,6 +110,7 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
   store.start()
   plane?.start(faultsEndMs)
   workload.start()
+  // Each member has a witness, a client that watches through it. Add a witness that uses any member.
   workload.addMember(undefined)
   simulation.background('leases', keepLease(simulation, store, clockRateMaxOf(scenario)))
   await Promise.all([
@@ -116,14 +121,15 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
   await simulation.eventually("the responses to the operator's requests", recoverWithinMs, () =>
     operator.isIdle ? undefined : 'one is pending',
   )
-  // Require a few more commits, so that all pending entries are resolved and some requests succeed.
+  // Require a few more commits, so that all pending entries are resolved and some requests succeed. If the
+  // recorded clients may have stopped, writes are rare, so require only one.
   const index = store.commitIndex + (clients > 0 && clientsUntilMs === undefined ? 8 : 1)
   await simulation.eventually('the recovery of the store', recoverWithinMs, () => store.findLag(index))
   await workload.finish({ timeoutMs: recoverWithinMs, members: store.names })
   await (scenario.scope === 'store' ? playEnding(scenario.settings.ending, parts) : plane?.settle())
 }
 
-/** Two of the kind, so that they race. */
+/** Starts two clients of the kind `extraClients`, so that they race. */
 function startExtraClients(scenario: Scenario, parts: Parts): readonly Promise<void>[] {
   const { extraClients, faultsEndMs: untilMs } = scenario.settings
   const { simulation, store } = parts
@@ -162,6 +168,7 @@ function evaluate(scenario: Scenario, { store, nemesis, workload }: Parts): Obse
     ...(reads && { reads }),
   }
   const strikes = nemesis.injections
+  // A strike is a fault that was injected. A run without any is inconclusive, which a doubt expresses.
   const doubts = strikes.length === 0 ? ['no fault had a target'] : []
   return {
     subject:

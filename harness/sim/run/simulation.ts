@@ -18,7 +18,10 @@ import type { Slot } from './slot.ts'
 /** Eight seconds before a full minute, so that CronJobs are due during the faults. */
 const startMs = Date.UTC(2026, 0, 1, 0, 0, 52)
 const pollMs = 50
-/** Every wait has a shorter deadline of its own; this one is for a task that never ends. */
+/**
+ * The deadline of a run, counted from the end of its faults. Every wait has a shorter deadline of its own, so
+ * this one catches only a task that never ends.
+ */
 const endWithinMs = 600_000
 
 /** What a layer adds to the record of a run. `verdict` is merged with the simulation's own violations. */
@@ -35,7 +38,7 @@ export type Problem = string | undefined
 
 export class Simulation {
   readonly world: SimWorld
-  /** The platform of clients and operators, which faults do not affect. */
+  /** The platform of clients and administrators. They are outside the cluster, so faults spare them. */
   readonly outside: Platform
   readonly slots = new Map<string, Slot>()
   /** For each role that a fault can name, the processes that have it now. */
@@ -47,7 +50,7 @@ export class Simulation {
   /** Receives the steps of every member's Raft. */
   trace: Platform['trace']
   readonly #waiting = new Map<Trigger, ((name: string) => void)[]>()
-  /** By message. */
+  /** By its message, the checker that reported each violation. */
   readonly #sources = new Map<string, Pick<Violation, 'checker'> & ViolationDetails>()
   readonly #events = new EventLog()
   readonly #recorder = { isComplete: false, record: (event: object) => this.#events.add(trusted(event)) }
@@ -138,7 +141,7 @@ export class Simulation {
     return {
       run: {
         title: `${subject}, seed ${scenario.seed}`,
-        // The seed alone does not have the aim.
+        // A seed does not determine the aim, so an aimed run can be replayed only from its scenario.
         command:
           'aim' in scenario
             ? 'npm run sim -- --scenario run.json'
@@ -159,7 +162,7 @@ export class Simulation {
             )
           : undefined,
         ...seen,
-        // Doubts explain why a run proves nothing, so they do not apply to one that found a violation.
+        // Doubts explain why a run proves nothing, so they do not apply to a run that found a violation.
         verdict: verdictOf(violations, violations.length > 0 ? [] : verdict?.doubts),
         log: world.logLines,
       },
@@ -169,7 +172,7 @@ export class Simulation {
     }
   }
 
-  /** Ends the run. */
+  /** Reports a violation, which ends the run. */
   violate(checker: string, message: string, details?: ViolationDetails): void {
     this.#sources.set(message, { checker, ...details })
     this.world.violate(message)

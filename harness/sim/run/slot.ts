@@ -18,7 +18,7 @@ interface SlotOptions {
 
 interface Incarnation {
   readonly process: SimProcess
-  /** Set once it serves. */
+  /** Undefined until the process has started. */
   component: Component | undefined
   pauses: number
 }
@@ -29,7 +29,7 @@ export class Slot {
   readonly #world: SimWorld
   readonly #options: SlotOptions
   #incarnation: Incarnation | undefined
-  /** The number of faults that keep it down. */
+  /** The number of faults that keep the process down. */
   #holds = 0
   #resumedMs = Number.NEGATIVE_INFINITY
 
@@ -93,7 +93,7 @@ export class Slot {
     }
   }
 
-  /** The signal is an event of the process, so a paused one handles it when it resumes. */
+  /** Sends SIGTERM. The signal is an event of the process, so a paused process handles it when it resumes. */
   #stop(incarnation: Incarnation, component: Component): void {
     const exit = (): void => {
       if (this.#incarnation !== incarnation) return

@@ -33,9 +33,9 @@ interface Sent extends Pick<WriteRequest, 'sentMs' | 'delivered' | 'reads'> {
 export class WriteTracker {
   readonly #simulation: Simulation
   readonly #objects: ObjectLog
-  /** Each write has an origin of its own, which its copies share. */
+  /** By `Origin`, an object that is unique to one write and is shared by the copies of that write. */
   readonly #sent = new WeakMap<Origin, Sent>()
-  /** The controllers of one process share its watches. */
+  /** By process, the revision that each watch has delivered. A process's controllers share its watches. */
   readonly #delivered = new WeakMap<SimProcess, Record<string, number>>()
   readonly #requests: { readonly process: string; readonly atMs: number; readonly url: URL }[] = []
 
@@ -98,7 +98,7 @@ export class WriteTracker {
     }
   }
 
-  /** Only the URL of a write shows its apiserver, and the term that it really carried. */
+  /** Records the URLs of writes. Only the URL shows a write's apiserver, and the term that it carried. */
   tap(platform: Platform, process: string): Platform {
     const { network } = platform
     const tapped = (client: HttpClient): HttpClient => ({
@@ -160,7 +160,8 @@ export class WriteTracker {
     const urls = this.#requests
       .filter(({ process, atMs }) => process === origin.process && sent.sentMs <= atMs && atMs <= change.atMs)
       .flatMap(({ url }) => (url.pathname.endsWith(path) ? url : []))
-    // While the write was in flight, its process may have begun another term and written to the same path.
+    // Keep only the requests of the first term. While the write was in flight, its process may have begun
+    // another term and written to the same path.
     const termOf = (url: URL) => parseFencedPath(url.pathname)?.term
     const term = urls[0] && termOf(urls[0])
     const apiservers = urls.flatMap((url) => (termOf(url)?.id === term?.id ? url.hostname : []))

@@ -10,12 +10,12 @@ export class Aims {
   readonly #runs = new Map<string, number>()
   readonly #attempts = new Map<string, number>()
 
-  /** Takes the counts of one run, and returns what is new. */
+  /** Takes the counts of one run, and returns the counters that it declared or reached first. */
   learn(layer: Layer, scenario: BaseScenario, counts: ReadonlyMap<string, number>): SeedResult['counters'] {
     const news: Record<string, boolean> = {}
     for (const [counter, count] of counts) {
       const before = this.#runs.get(counter)
-      // An aimed run can do what no seed does, so it declares nothing.
+      // An aimed run can evaluate counters that no seed does, so an unreached counter in it is not recorded.
       if (before === undefined && count === 0 && 'aim' in scenario) continue
       if (before === undefined || (before === 0 && count > 0)) news[counter] = count > 0
       this.#runs.set(counter, (before ?? 0) + Number(count > 0))
@@ -24,7 +24,7 @@ export class Aims {
     return news
   }
 
-  /** Returns whether the scenario can be aimed at the counter. It then replaces any earlier one. */
+  /** Returns whether the scenario can be aimed at the counter. If so, it replaces the one kept so far. */
   offer(
     layer: Layer,
     scenario: BaseScenario,
@@ -39,7 +39,8 @@ export class Aims {
   /** Removes and returns the next scenario. A counter that no run has reached gets the most attempts. */
   take(layer: string, isWanted: (counter: string) => boolean = () => true): BaseScenario | undefined {
     const attemptOf = (counter: string): number => (this.#attempts.get(counter) ?? 0) + 1
-    // Few seeds have a live list, so its counter does not wait for the hundreds of other counters.
+    // The counters of stuck watches go first, ahead of hundreds of others, because few seeds have a live
+    // list.
     const rankOf = (counter: string): number =>
       isStuckCounter(counter) ? 0 : attemptOf(counter) * ((this.#runs.get(counter) ?? 0) + 1) ** 2
     const [next] = [...this.#of(layer)]

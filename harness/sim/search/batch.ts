@@ -61,12 +61,9 @@ export interface SeedResult extends Omit<SimResult, 'run'> {
   readonly workerCpuMs: number
   readonly faults: number
   readonly operations: number
-  /** For a scenario that was given and not generated, the text of its misses. */
+  /** For a given, not generated, scenario: warnings about the faults and fields that had no effect. */
   readonly warnings: string
-  /**
-   * For each coverage counter that this seed declared or reached first in its worker, whether it did reach
-   * it.
-   */
+  /** The coverage counters that this seed declared or reached first in its worker. True if reached. */
   readonly counters: Readonly<Record<string, boolean>>
   /** The probes that this seed hit first in its worker. */
   readonly probes: readonly number[]

@@ -4,7 +4,7 @@ import type { Aims } from './aims.ts'
 import type { Search, Strategy } from './batch.ts'
 import { layerNamed } from '../layers/catalog.ts'
 
-/** Each item of this many repeats an earlier seed of its layer, aimed at a counter that the seed missed. */
+/** One item in this many repeats an earlier seed of its layer, aimed at a counter that the seed missed. */
 const aimEvery = 3
 
 export function broadSearch({ layers }: Search, aims: Aims): Strategy {

@@ -16,7 +16,7 @@ export interface Patch {
 }
 
 export interface Bug extends Patch {
-  /** The layers that should catch it. */
+  /** The layers that should catch the bug. */
   readonly layers: readonly string[]
 }
 

@@ -14,8 +14,8 @@ export function batchesOf(items: readonly Item[], jobs: number): readonly (reado
 }
 
 /**
- * One search per worker. A layer runs in as few workers as possible, because each of them has to load and
- * compile it. Workers that share a layer take turns in its seeds. With a focus they share all layers,
+ * One search per worker. A layer runs in as few workers as possible, because each worker has to load and
+ * compile the layer. Workers that share a layer take turns in its seeds. With a focus they share all layers,
  * because it is not yet known which of them matter.
  */
 export function searchesOf(

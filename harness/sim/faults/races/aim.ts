@@ -18,8 +18,9 @@ export const sitePrefixes: Readonly<Record<'return' | 'raise' | 'replace' | 'wri
 const reachedEnough = 3
 
 /**
- * A site's counter needs the same run up to its request. Any other counter needs other races. `runs` is the
- * number of runs that have reached the counter.
+ * The aim of the next repetition, or undefined to give up. For a site's counter, the run must stay the same
+ * up to the request (attempt 0). For any other counter, it needs other races. `runs` is the number of runs
+ * that have reached the counter.
  */
 export function nextAim(last: Aim | undefined, counter: string, runs: number): Aim | undefined {
   // Whether the stale cache does harm depends on the seed's actions, so each seed gets one attempt.

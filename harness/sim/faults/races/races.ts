@@ -1,6 +1,7 @@
 /**
- * Aims at the races that guards exist for. Independent delays rarely produce one, because three things must
- * coincide: a stale view, a change, and a reason to act. A race arranges all three around one request:
+ * Arranges the races that a component's *guards*, its preconditions and live reads, exist for. Independent
+ * delays rarely produce one, because three things must coincide: a stale view, a change, and a reason to act.
+ * A race arranges all three around one request:
  *
  *     subject   the request's object, or a relative of it
  *     hide      the sender's watch of the subject's kind delivers nothing for a while
@@ -41,7 +42,7 @@ const hiddenMsMax = Math.max(...hiddenMs)
 const longHiddenMs = 100_000
 /** Long enough for a pod to start, and short enough for a run to try several sets of late watches. */
 const stallMs = 1500
-/** Longer than a Lease of the simulation. */
+/** How long to wait for another leader. It is longer than a Lease of the simulation. */
 const deposeWithinMs = 4000
 const pollMs = 20
 /** The longest backoff of a reflector. */
@@ -139,7 +140,7 @@ export class Races {
       if (!meanwhile) return send(request, options)
       waiting.delete(prefix)
       await meanwhile()
-      // This returns to the apiserver's process, which may have been killed or paused.
+      // Continue in an event of the apiserver's process, which may have been killed or paused meanwhile.
       await sleep(process.platform.clock, 0)
       // The transaction counts as sent, so it takes effect even if its caller has given up.
       return send(request, { ...options, signal: undefined })
@@ -177,7 +178,7 @@ export class Races {
       (isGuarded && this.#aim === counter
         ? this.#raceOnAim(preconditionOf(write, 'resourceVersion') ? 'touch' : 'replace', write, hold)
         : this.#race(sender, site, write, hold)) ?? send()
-    // A patch that names another uid fails validation.
+    // A failed precondition is usually a conflict, but a patch that names another uid fails validation.
     const isStopped = (error: unknown): boolean => isConflict(error) || failedValidation(error)
     if (isGuarded)
       count(
@@ -195,7 +196,8 @@ export class Races {
   ): WatchStream<T> {
     const { storagePath } = kind
     this.#watchers.set(storagePath, (this.#watchers.get(storagePath) ?? new Set<string>()).add(role))
-    // The list before a watch can be of any age, so the caches of a new process need not agree.
+    // Sometimes hide a new watch at once. The list before it can be of any age, so the caches of a new
+    // process need not agree.
     if (this.#options.faults.occurs('race') && this.#random.int(10) === 0) this.#hide(role, kind)
     const leftMs = (): number => this.#hiddenLeftMs(role, kind)
     const read = async () => {
@@ -216,7 +218,7 @@ export class Races {
   /** Undefined if this request has no race. */
   #race({ role, process }: Sender, site: string, request: Request, hold: Hold): Promise<unknown> | undefined {
     const { kind, namespace, body } = request
-    // A delay in kube-system would cost a leader its Lease, which other faults do.
+    // Spare kube-system. A delay there would cost a leader its Lease, which other faults already cover.
     if (!isLogged(kind) || namespace?.startsWith('kube-') || !this.#hasRace(site)) return undefined
     const random = this.#random
     const own = subjectOf(request)
@@ -226,7 +228,8 @@ export class Races {
       this.#stepOf(pick(random, firstChanges), subject),
       this.#stepOf(pick(random, secondChanges), relative),
     ]
-    // The next leader inherits the stale view, and does not know what its predecessor has written.
+    // Sometimes depose the sender too. The next leader inherits the stale view, and does not know what its
+    // predecessor has written.
     if (random.int(10) === 0) steps.push(() => this.#depose(process.name))
     const position = pick(random, [0, 1, 1, 2])
     const run = async (some: typeof steps): Promise<void> => {
@@ -244,7 +247,7 @@ export class Races {
     this.#aim = undefined
     const subject = subjectOf(request)
     return hold(() => this.#delaying(this.#rival.force(change, subject))).finally(() => {
-      // The users may have cleaned up already, and would not look after a new object.
+      // After the faults, delete the replacement. The users may have cleaned up already, and would leave it.
       if (change === 'replace' && !this.#options.faults.isActive('race'))
         this.#simulation.background('races', this.#rival.apply('delete', subject))
     })
@@ -348,7 +351,7 @@ export class Races {
   }
 }
 
-/** The garbage collector has the same code for all kinds. */
+/** The site of a request. The garbage collector has the same code for all kinds, so they count as one. */
 function siteOf(
   author: string,
   verb: string,
@@ -371,7 +374,10 @@ function subjectOf({ kind, namespace, name }: Request): Subject {
   return { kind, key: objectKey(namespace, name) }
 }
 
-/** Each site of a precondition or a live read is a coverage counter, so that no such guard is overlooked. */
+/**
+ * Counts whether a guard took effect. Each site of a precondition or a live read is a coverage counter, so
+ * that no such guard is overlooked.
+ */
 function count(counter: string, isReached: Promise<boolean>): void {
   void isReached.then((condition) => sometimesAt(counter, condition))
 }

@@ -26,7 +26,7 @@ export type Change = 'touch' | 'raise' | 'delete' | 'replace' | 'disown' | 'copy
 export interface RivalOptions {
   readonly objects: ObjectLog
   readonly api: ApiClient
-  /** Without the garbage collector, only a background deletion ends. */
+  /** Whether the garbage collector runs. Without it, only a background deletion can finish. */
   readonly hasCollector: boolean
 }
 
@@ -121,7 +121,8 @@ export class Rival {
       return client.create({ ...original, metadata: own })
     }
     await client.delete(name, { propagationPolicy: 'Background', gracePeriodSeconds: 0 })
-    // Components may or may not see the gap, and may have a finalizer to remove.
+    // Pause briefly, so that components may or may not see the gap, and longer if they have a finalizer to
+    // remove.
     const isHeld = this.#objects.get(subject.kind, subject.key) !== undefined
     await sleep(this.#clock, isHeld ? 20 : pick(this.#random, [0, 0, 5]))
     return this.#restore(subject)
@@ -130,9 +131,9 @@ export class Rival {
   async #raise(subject: Subject): Promise<void> {
     const { name, namespace } = splitKey(subject.key)
     const client = this.#api.resource(subject.kind, namespace)
-    // One at a time, because some are immutable.
+    // Patch one field at a time, because some are immutable.
     for (const [field, value] of this.#numbersOf(subject)) {
-      // One more second rarely saves an object that has expired.
+      // A TTL gains an hour, because one more second rarely saves an object that has expired.
       const spec = { [field]: value + (field.startsWith('ttl') ? 3600 : 1) }
       await client.patch(name, { spec }, { type: 'merge' }).catch(ignoreRefusal)
     }
@@ -157,7 +158,10 @@ export class Rival {
     return creation?.causes.find(({ verb }) => verb === 'create')
   }
 
-  /** Nothing would create the objects of the cluster, or those of a workload's setup, again. */
+  /**
+   * Whether the run can do without the object. It needs the cluster's own objects and those of a workload's
+   * setup, which nothing would create again.
+   */
   #isExpendable(subject: Subject): boolean {
     const write = this.#creationOf(subject)
     if (!write || trusted<KubeObject>(write.body).metadata.annotations?.['serial']?.startsWith('setup'))

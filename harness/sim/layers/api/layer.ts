@@ -173,7 +173,7 @@ export function assemble(
       hasProgress,
     }),
   }))
-  // The model has no process. The slot lets network faults find its links.
+  // The model store has no process, but it needs a slot so that network faults find its links.
   const start = async () => ({ close: async () => {} })
   simulation.slots.set(
     storeName,
@@ -185,7 +185,7 @@ export function assemble(
 
 let bootstrapped: Promise<ModelStore['changes']> | undefined
 
-/** What one apiserver writes to an empty store. It depends on nothing, so it is computed once. */
+/** The changes that one apiserver writes to an empty store. They never vary, so they are computed once. */
 export function bootstrapChanges(): Promise<ModelStore['changes']> {
   const compute = async (): Promise<ModelStore['changes']> => {
     const simulation = new Simulation(0n)
@@ -198,7 +198,7 @@ export function bootstrapChanges(): Promise<ModelStore['changes']> {
   return bootstrapped
 }
 
-/** Without bookmarks, the watch of a quiet collection falls out of the window and must list again. */
+/** Checks that a quiet watch gets bookmarks. Without them, it would fall out of the window and list again. */
 async function awaitBookmark(simulation: Simulation, api: ApiClient, intervalMs: number): Promise<void> {
   await simulation.eventually('a bookmark', 60_000, async () => {
     const watch = await api.resource(services, 'unused').watch({ allowWatchBookmarks: true })

@@ -13,7 +13,7 @@ export const limitChoices = {
   compactEveryMs: [300_000, 150, 800],
   requestTimeoutMs: [60_000, 60_000, 1500],
   inFlightMax: [400, 400, 4],
-  /** Of informers. */
+  /** The page size of informers. */
   clientPage: [pageLimit, 1, 2],
   watchSeconds: [300, 2],
 } as const

@@ -26,7 +26,10 @@ export function modelStoreClient(
   link: ModelLink,
   options: ModelStoreOptions,
 ): StoreClient {
-  /** A leader change loses responses and then refuses requests, so the two faults often come together. */
+  /**
+   * Whether a response was lost since the last request was served. A leader change loses responses and then
+   * refuses requests, so a refusal is made more likely after a loss.
+   */
   let hasLost = false
   const isRefused = (): boolean => {
     const followsLoss = hasLost && link.faults.isActive('refuse') && link.faults.random.int(2) === 0
@@ -70,7 +73,9 @@ function openWatch(
 ): Watch {
   const matches = containsOf(request)
   const notifier = new Notifier()
+  /** The revision up to which the watch has delivered everything. */
   let position = (request.startRevision ?? store.revision + 1) - 1
+  /** 'due' means that there may be something to deliver. */
   let state: 'idle' | 'due' | 'cancelled' = 'due'
   let wantsProgress = false
   const markDue = (): void => {
@@ -79,18 +84,20 @@ function openWatch(
   }
   const listener = ({ key, revision }: { readonly key: string; readonly revision: number }): void => {
     if (matches(key)) markDue()
-    // A watch that is up to date is not affected by a compaction.
+    // Move an idle watch past the changes of other keys, so that a compaction does not affect it.
     else if (state === 'idle') position = Math.max(position, revision - 1)
   }
   store.listeners.add(listener)
   const next = (): WatchBatch | undefined => {
     const { faults } = link
-    // As if the connection had been down while the store was compacted.
+    // Compact the store, as if the connection had been down meanwhile. Tell the invariants that caches may be
+    // a second late because of that.
     if (faults.occurs('expire') && store.revision > store.compactRevision) {
       faults.noteDelay(1000)
       store.compact(store.revision)
     }
     const all = store.eventsAfter(request, position)
+    // Half of the batches end after their first revision.
     const end = faults.random.int(2) === 0 ? (all[0]?.kv.modRevision ?? Infinity) : Infinity
     const events = all.filter(({ kv }) => kv.modRevision <= end)
     const isProgress = events.length === 0 && wantsProgress && store.revision >= position
@@ -105,10 +112,11 @@ function openWatch(
       for (;;) {
         while (state === 'idle') await notifier.wait()
         if (isCancelled()) return undefined
-        // A stalled watch takes its events late, so that a compaction can overtake it.
+        // Wait for the gate before reading the events, so that a compaction can overtake a stalled watch.
         if (gate.isClosed) await link.deliver(() => gate.isClosed && !isCancelled())
         const batch = isCancelled() || !link.process.isAlive ? undefined : next()
         if (!batch && link.process.isAlive) continue
+        // The batch is on its way, so only the link can delay it, and not the gate.
         await link.deliver(() => false)
         if (!isCancelled()) return batch
       }

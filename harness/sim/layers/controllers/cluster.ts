@@ -33,13 +33,13 @@ import { Containers } from './containers.ts'
 import { LeaseHolders } from './lease-holders.ts'
 import { ModelProxy } from './model-proxy.ts'
 
-/** Longer than any `minReadySeconds` of the workloads. */
+/** The cluster is quiet after this long without a change. It exceeds any workload's `minReadySeconds`. */
 const quietMs = 1500
 /** Ends a run in which components keep undoing each other's work, which could take hours to simulate. */
 const changesMax = 5000
 /** The shortest certificate that the API accepts: two empty sequences and a signature. */
 const certificate = '-----BEGIN CERTIFICATE-----\nMAcwADAAAwEA\n-----END CERTIFICATE-----\n'
-/** A controller-manager creates the accounts of its controllers, and requests their tokens. */
+/** Expected after a restart: a controller-manager creates its controllers' accounts and tokens. */
 const startupWrites = /\/namespaces\/kube-system\/serviceaccounts/
 const candidateNames = [...planeNames.controllerManagers, ...planeNames.schedulers]
 
@@ -125,11 +125,13 @@ export class Cluster {
     const { changes } = this.#options.objects
     let [next, count] = [changes.length, 0]
     this.#options.objects.onChange((change) => {
-      // Judging a change is costly, and most runs have too few changes to need it.
+      // Count significant changes only in a long log. Judging one is costly, and most runs stay far below the
+      // limit.
       if (changes.length <= changesMax / 2) return
       count += changes.slice(next).filter(isSignificant).length
       next = changes.length
-      // A controller that has not seen an owner's deletion rightly replaces what the collector deletes.
+      // Release the hidden watches before blaming anyone. A controller that has not seen an owner's deletion
+      // rightly keeps replacing what the collector deletes.
       if (count > changesMax / 2) this.races.releaseWatches()
       if (count > changesMax)
         this.#simulation.violate(
@@ -140,14 +142,15 @@ export class Cluster {
   }
 
   /**
-   * Waits for convergence, and then restarts every component. A fresh one examines all objects, so if it
-   * changes any, its predecessor had overlooked something.
+   * Waits for convergence, and then restarts every component. A restarted component examines all objects, so
+   * if it changes any, its predecessor had overlooked something.
    */
   async settle(): Promise<void> {
     const simulation = this.#simulation
     const { objects, faults } = this.#options
     await this.#playback.converge(() => {
-      // A component that waits for a lost response, for example, is quiet but not done.
+      // Wait until the faults' delays are over. A component that waits for a lost response is quiet but not
+      // done.
       if (simulation.world.nowMs < faults.recoveredMs() + quietMs) return 'a fault still has effects'
       const last = objects.changes.findLast(isSignificant)
       const isQuiet = !last || simulation.world.nowMs - last.atMs > quietMs
@@ -161,9 +164,11 @@ export class Cluster {
         `after convergence and a restart, ${author} changed ${change.kind.kind} ${change.key}: ${describeDifference(change.before, change.after)}`,
       )
     })
-    // Even a write that fails or changes nothing shows that a controller does not see that it is done.
+    // Any write now shows that a controller has not noticed that it is done, even one that fails or changes
+    // nothing.
     this.leaseHolders.onWrite = (lease, request) => {
-      // Only the apiserver knows whether a quota allows another pod.
+      // A controller may try to create a pod under a quota, because only the apiserver knows whether that is
+      // allowed.
       const isLimited = objects
         .list(resourceQuotas)
         .some(({ metadata }) => request.endsWith(`/${metadata.namespace}/pods`))
@@ -184,7 +189,7 @@ export class Cluster {
     await simulation.sleep(quietMs)
   }
 
-  /** A component may fail to start, when the API is unavailable for example, but not once it serves. */
+  /** Adds a component. It may fail to start, as when the API is unavailable, but not once it serves. */
   #add(
     name: string,
     role: string,
@@ -238,7 +243,7 @@ function isSignificant({ kind, key, before, after }: ObjectChange): boolean {
   return !before || !after || !isAlike(essenceOf(before), essenceOf(after))
 }
 
-/** Conditions are a map by type, so their order means nothing. */
+/** The value of a field for comparison. Conditions are a map by type, so their order means nothing. */
 function essentialField(field: string, value: unknown): unknown {
   if (field === 'message' || field === 'images') return undefined
   if (field !== 'conditions' || !isArray(value)) return value

@@ -120,7 +120,7 @@ export class Containers {
     return undefined
   }
 
-  /** A kubelet reports the end of a pod only after its containers have exited. */
+  /** Checks that a kubelet reports the end of a pod only after the pod's containers have exited. */
   async #checkEnd({ key, before, after, causes }: ObjectChange): Promise<Problem> {
     const isEnd = before && (!after || isPodTerminal(asKind('Pod', after)))
     if (!isEnd || causes.length === 0 || causes.some(({ origin }) => origin.author !== 'kubelet'))

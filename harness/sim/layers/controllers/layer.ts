@@ -69,7 +69,7 @@ const onlyStalls = { ...noRequestFaults, stall: 33 }
 const serverName = 'a1'
 /** The first action waits this long, so that the nodes are ready. */
 const startMs = 500
-/** A simulation begins at 00:00:52. */
+/** The time until the first full minute, because a simulation begins at 00:00:52. */
 const firstMinuteMs = 8000
 
 export const controllersLayer: Layer<ControllersScenario> = {
@@ -123,8 +123,9 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
 }
 
 /**
- * The pod collector acts on a Node that its cache has lacked for 40 s, and the node controller on a Lease
- * that has not changed for 50 s. Usual stalls are shorter.
+ * Sometimes aims a run at a watch that is stuck for longer than usual stalls. The pod collector acts only on
+ * a Node that its cache has lacked for 40 s, and the node controller on a Lease that has not changed for 50
+ * s.
  */
 function stuckWatchOf(random: Random, workloads: readonly string[]): Partial<ControllersScenario> {
   const sites = ['pod-garbage-collector get nodes', 'node-controller get leases']
@@ -182,15 +183,18 @@ function outageOf(random: Random, workloads: readonly string[]): Schedule {
   return targets.map((target) => ({ kind: 'isolate', direction: 'both', target, atMs, durationMs: 68_000 }))
 }
 
-/** A CronJob's writes all follow the full minute, which a fault at a random time rarely hits. */
+/**
+ * Sometimes kills a component at the first write after the full minute. All writes for a CronJob follow that
+ * instant, which a fault at a random time rarely hits.
+ */
 function cronCrashOf(random: Random, workloads: readonly string[]): Schedule {
   if (!workloads.includes('cronjobs') || random.int(2) > 0) return []
   return [{ kind: 'kill', target: 'trigger', when: 'api-write', atMs: firstMinuteMs, durationMs: 5 }]
 }
 
 /**
- * A garbage collector lacks a custom kind only just after it has become the leader. The last hand-over
- * follows the faults of requests, when no stale cache can excuse what it does.
+ * Stops the leaders twice, because a garbage collector lacks a custom kind only just after it has become the
+ * leader. The second hand-over follows the faults of requests, when no stale cache can excuse a wrong write.
  */
 function handOversOf(workloads: readonly string[]): Schedule {
   if (!workloads.includes('custom-owners')) return []
@@ -254,7 +258,7 @@ async function run(
       return clientOf(adjust({ ...backend, write }), originOf, discovery)
     },
   })
-  // The slot lets faults find the model's links and its gate.
+  // The model API has no process, but it needs a slot so that faults find its links and its gate.
   const start = async () => ({ close: async () => {} })
   simulation.slots.set(serverName, new Slot(world, { name: serverName, start, isExpected: () => false }))
   const play = async (): Promise<void> => {

@@ -3,8 +3,8 @@
  * nothing but that Lease. Leadership is read from each process's metric, and writes are observed as they are
  * sent. Nothing stops an unfenced process that was paused, so it is exempt briefly after it resumes.
  *
- * A holder that promises to fence its writes may be replaced without knowing it. Its rules have no exemption:
- * it sends no unfenced write, and none of its writes is applied outside its term.
+ * A holder that promises to fence its writes may be replaced without knowing it. Such a holder has no
+ * exemption: it sends no unfenced write, and none of its writes is applied outside its term.
  */
 import { parseFencedPath, termRecordOf } from '../../../../lib/api/coordination/leader-term.ts'
 import { leases } from '../../../../lib/api/coordination/lease.ts'
@@ -75,7 +75,7 @@ export class LeaseHolders {
     )
   }
 
-  /** Takes a write that is about to be sent. */
+  /** Checks a write that is about to be sent. */
   noteWrite(process: SimProcess, method: string, sentPath: string): void {
     const { path = sentPath, term } = parseFencedPath(sentPath) ?? {}
     const lease = this.#candidates.get(process)?.lease

@@ -28,13 +28,13 @@ import { type ModelLink, Notifier } from '../../run/model-link.ts'
 const timeoutMsDefault = 10_000
 /** The longest backoff of a reflector. */
 const reconnectMs = 6000
-/** Longer than a few other requests, and well within the lag that the invariants allow any cache. */
+/** The time of discovery: longer than a few other requests, but well within the lag allowed to any cache. */
 const discoveryMs = 20
 
 const lost = (): NetworkError =>
   new NetworkError({ code: 'ECONNRESET', message: 'the connection was lost', maybeDelivered: true })
 
-/** The apiserver is overloaded, or cannot reach its store. */
+/** Sometimes fails a request, as if the apiserver were overloaded or could not reach its store. */
 function refuseSometimes(faults: ModelLink['faults']): void {
   if (!faults.occurs('refuse')) return
   const message = 'the server cannot serve the request now'
@@ -109,7 +109,8 @@ export function modelBackend(
       call(write.options, () => {
         refuseSometimes(faults)
         const response = isLogged(write.kind) || write.kind.isAction ? api.write(write) : write.body
-        // The apiserver has lost the store's response, and could not find out in time what became of it.
+        // As if the apiserver had lost the store's response, and could not find out in time what became of
+        // the write.
         if (faults.occurs('lose')) throw timeout('the outcome of the write is unknown')
         return response
       }),
@@ -177,7 +178,7 @@ function openWatch(
   }
   const serveBookmark = (): number | undefined => {
     refuseSometimes(faults)
-    // The request has reached another apiserver than the watch.
+    // Sometimes send no bookmark, as if the request had reached an apiserver that does not have the watch.
     if (state === 'ended' || faults.occurs('refuse')) return undefined
     isBookmarkDue = true
     notifier.notify()

@@ -11,7 +11,7 @@ import type { Address } from '../../../../lib/platform/network.ts'
 import { listenForKubelet } from '../../../../addons/proxy/policy-port.ts'
 import type { Problem, Simulation } from '../../run/simulation.ts'
 
-/** Longer than a pod takes to start. */
+/** How long a policy takes to be enforced. It is longer than a pod takes to start. */
 const delayMs = 700
 
 /** One model serves all nodes, because their pods have different addresses. */
@@ -30,7 +30,7 @@ export class ModelProxy {
     const { platform } = world.startProcess({ name: 'proxy', machine: world.machine(this.address.host) })
     const listening = listenForKubelet(platform.network, this.address, {
       enforcedFor: (ip) => {
-        // A finished pod keeps its address in its status.
+        // Skip finished pods, which keep their address in their status.
         const pod = this.#objects.list(pods).find((each) => each.status?.podIP === ip && !isPodTerminal(each))
         return pod && selectingPolicies(this.#enforced(), pod.metadata)
       },
@@ -41,7 +41,8 @@ export class ModelProxy {
   }
 
   /**
-   * No stale cache excuses a container that starts before the rules of a policy that is older than its pod.
+   * Checks that a container starts only after the rules of each policy that is older than its pod. No stale
+   * cache excuses an earlier start.
    */
   startProblem({ podNamespace, podName, podUid }: ContainerOwner): Problem {
     const key = objectKey(podNamespace, podName)

@@ -1,4 +1,4 @@
-/** A kubelet knows the result of its own writes, so it never sends one that must conflict with them. */
+/** Checks that no write of a kubelet must conflict with its own earlier ones, whose results it knows. */
 import { valueAt } from '../../../../lib/api/meta/json.ts'
 import type { ApiBackend } from '../../../../lib/client/model/api-backend.ts'
 import type { Simulation } from '../../run/simulation.ts'

@@ -31,7 +31,7 @@ export interface Sample {
   readonly diskBytes: number
 }
 
-/** Probes would cost a request in each second of the year. */
+/** A pod that runs throughout. It has no probes, which would cost a request in each second of the year. */
 const resident = {
   apiVersion: 'v1',
   kind: 'Pod',
@@ -104,9 +104,7 @@ export class AgeingCluster {
     })
   }
 
-  /**
-   * The first pod has its first container and a valid token, the CronJob ran this week, and nothing is amiss.
-   */
+  /** Checks for the first pod's first container, a valid token, this week's CronJob run, and no problems. */
   check(): Promise<void> {
     const { observer, machine } = this
     return this.#run(async () => {

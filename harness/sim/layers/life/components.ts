@@ -10,7 +10,7 @@ import type { ChangeObserver } from '../../../../cluster/library/simulated/chang
 import { runMember, type Starters } from './host/components.ts'
 import type { SimKernel } from './kernel.ts'
 
-/** The log reaches its full size within a run. */
+/** Flags with which the Raft log reaches its full size within a run. */
 const shortLog = ['--snapshot-count=400', '--snapshot-catchup-entries=200']
 
 export function realComponents(kernel: SimKernel, quotaBytes: number, changes: ChangeObserver): Starters {

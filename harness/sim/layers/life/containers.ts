@@ -60,7 +60,8 @@ export class Containers {
     files.write(`${cgroup}/cgroup.procs`, `${process.pid}\n`)
     const report = (code: number): void => {
       files.write(`${cgroup}/cgroup.procs`, '')
-      // The real shim writes into blocks that it has reserved. It can only fail on a read-only disk.
+      // Lift the limit of a full disk, because the real shim writes into blocks that it has reserved. Only a
+      // read-only disk makes the write fail.
       const { faults } = this.#host().machine.disk
       const { freeBytes } = faults
       faults.freeBytes = undefined

@@ -12,7 +12,7 @@ import { cgroupMount, Containers } from './containers.ts'
 import { Mounts } from './mounts.ts'
 import { type Call, models, type System } from './programs.ts'
 
-/** Long enough for an event to come between the steps of a pod's start. */
+/** How long a program runs. It is long enough for an event to come between the steps of a pod's start. */
 const programMs = [1, 3, 10, 30, 80] as const
 
 export class SimKernel implements Kernel {

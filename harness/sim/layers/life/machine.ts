@@ -155,7 +155,7 @@ export class SimLifeMachine implements Machine {
     return async () => void this.host.firewall.delete(rule)
   }
 
-  /** A pid tells the two supervisors of an upgrade apart. */
+  /** `name` can also be a pid, which tells the two supervisors of an upgrade apart. */
   async signal(name: string, signal: string): Promise<void> {
     for (const process of this.host.processes())
       if (process.name === name || `${process.pid}` === name) this.host.signal(process.pid, signal)
@@ -186,7 +186,7 @@ export class SimLifeMachine implements Machine {
     const putBack = await this.copy(directory)
     await this.remove(directory)
     this.platform.files.makeDirectory(directory)
-    // A power cut does not bring an absent disk back.
+    // Sync, so that a power cut does not bring the absent directory back.
     this.host.machine.disk.syncAll()
     return () => putBack(directory)
   }
@@ -224,7 +224,7 @@ export class SimLifeMachine implements Machine {
     return result
   }
 
-  /** As the load balancer chooses: one on this machine, or else any. */
+  /** The apiserver that the load balancer would choose: one on this machine, or else any. */
   #apiserver(): Address {
     const { observer } = this.#life
     for (const machine of [this, ...observer.site.machines]) {
@@ -238,7 +238,7 @@ export class SimLifeMachine implements Machine {
     return { host: '127.0.0.1', port: defaultBasePort + 1 }
   }
 
-  /** The first process serves the registry. */
+  /** Boots the kernel. Its first process serves the image registry. */
   async #boot(): Promise<void> {
     const { files, network } = this.#onSystemDisk(() => this.#kernel.boot()).platform
     const request = async ({ url }: { readonly url: string }) => {

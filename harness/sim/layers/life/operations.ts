@@ -1,6 +1,6 @@
 /**
  * The event `operation`: something that a user does or suffers, usually with a fault at one of its steps. The
- * operator follows the printed advice for a while, during that fault.
+ * operator, a simulated administrator, follows the printed advice for a while, during that fault.
  */
 import type { MachineRole } from '../../../../cluster/definition/cluster-file.ts'
 import { entriesOf } from '../../../../cluster/state/pki/rotation-file.ts'
@@ -31,7 +31,7 @@ const stepCounts: Partial<Record<Kind, number>> = {
   'change address': 2,
   rotate: 45,
 }
-/** Combinations that chance would reach less than once in fifty seeds. */
+/** These operations get a fixed kind of fault. Chance would pair them less than once in fifty seeds. */
 const faultKinds: Partial<Record<Kind, FaultKind>> = {
   'kill recovery': 'kill',
   'kill upgrade': 'kill',
@@ -173,7 +173,8 @@ export class Operations {
     }
     const present = () => this.#observer.enrolled.flatMap(keysOf)
     const old = new Set(present())
-    // A restore of an older backup would need every other machine to join again.
+    // Forget the backup. To restore one from before the rotation, every other machine would have to join
+    // again.
     this.#operator.backup = undefined
     if (!(await this.#run(machine, 'rotate', ...key)).isOk) {
       site.fault = undefined
@@ -204,13 +205,13 @@ export class Operations {
       }
     }
     await this.#observer.sleep(7_000)
-    // As a configuration tool would.
+    // Sometimes run `recover` on all machines at once, as a configuration tool would.
     if (this.#operator.isMajorityLost && random.int(3) === 0)
       await Promise.all(this.#observer.controlPlane.map((machine) => this.#run(machine, 'recover')))
     await tendOnce(this.#operator)
   }
 
-  /** The other members are only stopped or out of reach, and the user confirms the prompt all the same. */
+  /** Runs `recover` although the other members are only stopped or out of reach, and confirms the prompt. */
   async #recoverNeedlessly(random: Random, machine: SimLifeMachine): Promise<void> {
     const others = this.#members().filter((member) => member.machine !== machine)
     if (this.#spansMachines && random.int(3) > 0)
@@ -221,7 +222,7 @@ export class Operations {
     await this.#observer.sleep(7_000)
     await this.#operator.run(machine.address, ['status'])
     const recovery = this.#run(machine, 'recover')
-    // Another user has read the status too.
+    // Sometimes another user, who has also read the status, starts the members during the recovery.
     if (random.int(2) === 0) {
       await this.#observer.sleep(random.int(60))
       for (const { name } of this.#members()) await this.#operator.run(machine.address, ['start', name])
@@ -229,14 +230,14 @@ export class Operations {
     await recovery
   }
 
-  /** Now and then the older backup is kept, so that one is restored twice. */
+  /** Takes a backup, or now and then keeps the older one, so that the same backup is restored twice. */
   async #takeBackup(random: Random): Promise<void> {
     const site = this.#site
     if (this.#operator.backup && random.int(2) === 0) return
     const [machine, path] = [pick(random, this.#observer.controlPlane), `/backups/${++this.#backups}.tar`]
     const revision = site.life.ledger.highestRevision
     const isStopped = random.int(3) === 0
-    // A member of one machine among several can lag behind, and the command says so.
+    // Let the members catch up first. One machine among several can lag behind, as the command itself says.
     if (isStopped && this.#spansMachines) await this.#observer.sleep(1_000)
     if (isStopped) await this.#run(machine, 'down')
     const { isOk } = await this.#run(machine, 'backup', path)

@@ -32,7 +32,7 @@ export class StepFault {
   #victim: HostProcess | undefined
   readonly #isArmed: boolean
 
-  /** `steps` is about how many the operation has. Without a `kind`, any is chosen. */
+  /** `steps` is about how many steps the operation has. Without a `kind`, a random one is chosen. */
   constructor(life: Life<SimLifeMachine>, random: Random, steps: number, kind: FaultKind | undefined) {
     this.#life = life
     this.#fault = faults.find((fault) => fault.kind === kind) ?? pick(random, faults)
@@ -52,7 +52,7 @@ export class StepFault {
     if (this.#victim === process && --this.#changesLeft === 0) this.#inject(process, machine)
   }
 
-  /** A simulated machine applies each of these faults before `suffer` first waits. */
+  /** Injects the fault at this instant: a simulated machine applies it before `suffer` first waits. */
   #inject({ pid }: HostProcess, machine: SimLifeMachine): void {
     if (this.isActive || !this.#isArmed) return
     const [fault, { observer, operator, log }] = [this.#fault, this.#life]
@@ -62,7 +62,7 @@ export class StepFault {
       'operations: a fault occurs inside a step',
       this.#victim !== undefined && this.#changesLeft === 0,
     )
-    // With these paused, every wait of the operation times out.
+    // A pause hits the members and apiservers, so that every wait of the operation times out.
     const servers = machine.host
       .processes()
       .flatMap(({ name }) => (isOfKind(name, 'store', 'apiserver') ? name : []))

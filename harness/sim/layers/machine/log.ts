@@ -24,12 +24,12 @@ export interface LoggedEntry {
     readonly caller: Caller | undefined
     readonly expected: Expected
   }[]
-  /** After this entry. */
+  /** The state after this entry. */
   readonly state: ModelState
 }
 
 export const confState = initialConfState([toMemberId('00000000000000aa')])
-/** The last is negative as a signed integer. */
+/** The last id is negative as a signed integer. */
 const leaseIds = ['0000000000000001', '00000000000000ab', '7f00000000000000', 'f000000000000002']
 
 export class CommandLog {
@@ -124,7 +124,7 @@ export class CommandLog {
     const { random } = context
     const { users, roles, isEnabled } = this.model.state.access
     const passwordHash = 'hash'
-    // Random actions alone would rarely get as far as enabling auth with an ordinary user.
+    // First take the steps that enable auth with an ordinary user. Random actions would rarely get that far.
     const setup: readonly (AuthAction | false)[] = [
       !users['root'] && { type: 'user-add', user: 'root', passwordHash },
       !users['root']?.includes('root') && { type: 'user-grant-role', user: 'root', role: 'root' },

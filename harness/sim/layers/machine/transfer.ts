@@ -11,7 +11,7 @@ export class SnapshotTransfer {
   readonly #simulation: Simulation
   readonly #from: Replica
   readonly #to: Replica
-  /** As of the start. A restart of either ends the transfer. */
+  /** The state machines of both replicas when the transfer began. A restart of either ends the transfer. */
   readonly #machines: readonly StoreMachine[]
   readonly #reader: SnapshotReader
   readonly #writer: SnapshotWriter

@@ -65,7 +65,7 @@ export class CheckedWatcher {
     this.#surroundings.hub.requestProgress(this.#watcher)
   }
 
-  /** The position at which the hub would resume the watch must not skip or repeat an event. */
+  /** Cancels the watch, and checks that resuming at the hub's position would not skip or repeat an event. */
   cancel(): void {
     const { hub } = this.#surroundings
     const next = hub.nextOf(this.#watcher)
@@ -115,8 +115,8 @@ export class CheckedWatcher {
   }
 
   /**
-   * From history, the changes of the compact revision lack their predecessors. The backend also keeps only
-   * the last change of each key.
+   * The events that the watcher must get next. When they are read from history, those of the compact revision
+   * lack their previous values, and the backend has only the last change of each key at that revision.
    */
   #expectedUpTo(last: number, compactRevision: number = 0, source: Source = 'memory'): readonly WatchEvent[] {
     const { wantsPrevious, noPut, noDelete } = this.#watcher.options

@@ -24,7 +24,7 @@ import { gateWatches } from './watch-gate.ts'
 
 const startMs = 1500
 
-/** Some limits of the API layer would keep the informers of a whole cluster from ever syncing. */
+/** The API layer's limits, except those that would keep a whole cluster's informers from ever syncing. */
 const choices = {
   ...limitChoices,
   compactEveryMs: [300_000],
@@ -49,9 +49,10 @@ export function actionsOf(scenario: Scenario): readonly Action[] {
 }
 
 /**
- * With a small queue, the apiserver ends a watch at every burst of events, and a cache falls behind while
- * that repeats. With the default queue, a watch that ends excuses nothing. The renewals of Leases never stop,
- * and no invariant needs them promptly.
+ * Tells the invariants that a cache may be late whenever its watch breaks. With a small queue, the apiserver
+ * ends a watch at every burst of events, and the cache falls behind while that repeats. With the default
+ * queue, a watch that ends excuses nothing. Leases are left out: their renewals never stop, and no invariant
+ * needs them promptly.
  */
 function notingBrokenWatches(backend: ApiBackend, faults: RequestFaults): ApiBackend {
   return {

@@ -1,8 +1,8 @@
 /**
  * The control plane with its default timing, during one row of `matrix.ts`. Each kind of work of the progress
- * probe must succeed within a bound: before, during and after the failures. Work that meets the beginning or
- * the end of a failure gets the whole bound from then on. A row with `Traffic` has a tighter bound of its
- * own.
+ * probe must succeed within a bound: before, during and after the failures. For work that is in progress when
+ * a failure begins or ends, the bound counts again from that moment. A row with `Traffic` has a tighter bound
+ * of its own.
  */
 import { isGone } from '../../../../lib/api/meta/status.ts'
 import { defaultRingLimits } from '../../../../apiserver/cacher/event-ring.ts'
@@ -37,7 +37,10 @@ interface ProgressScenario extends BaseScenario {
   readonly traffic?: Traffic
 }
 
-/** A kill and the end of an outage are noticed at once. Any other failure is noticed only by a timeout. */
+/**
+ * How long work may take. A kill and the end of an outage are noticed at once (`prompt`). Any other failure
+ * is noticed only by a timeout (`silent`).
+ */
 const boundsMs = { prompt: 2000, silent: 5000 }
 const standbysStartMs = 3000
 const probesStartMs = 5000

@@ -66,7 +66,10 @@ const rolling = [
   ...inARow('rolling', 's1', 's2'),
 ]
 
-/** An attempt to acquire a Lease takes up to 15 s, and an outage can end at any point of that attempt. */
+/**
+ * The duration is random, because an attempt to acquire a Lease takes up to 15 s, and an outage must be able
+ * to end at any point of that attempt.
+ */
 const outages = [['m1', 'm2'], ['members'], ['a1', 'a2'], ['c1', 'c2', 's1', 's2']].flatMap((targets) =>
   stops.map(
     (kind): Row => ({
@@ -84,7 +87,7 @@ const silences: readonly FaultEffect[] = [
   { kind: 'pause' },
   { kind: 'isolate', direction: 'both' },
 ]
-/** The standbys have filled their caches by then. */
+/** An extra wait before the failure, in which the standbys fill their caches. */
 const warmUpMs = 3000
 
 /**
@@ -135,7 +138,7 @@ function withReplicas(fault: UntimedFault): UntimedFault {
   return 'to' in fault ? { ...fault, target, to: replicas[fault.to] ?? fault.to } : { ...fault, target }
 }
 
-/** The layer runs no supervisor, proxy or port publisher, and only store members write to their disks. */
+/** Whether a fault applies here. No supervisor, proxy or port publisher runs, and only members use disks. */
 function canSuffer(fault: UntimedFault): boolean {
   const isPresent = (name: string) =>
     ['leader', 'follower'].includes(name) ||

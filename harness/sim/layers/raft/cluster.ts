@@ -12,7 +12,7 @@ import { CoreMember, type MemberParts } from './member.ts'
 import { CoreNetwork, noNoise } from './network.ts'
 import type { RaftSettings } from './scenario.ts'
 
-/** Including removed members, which keep running so that they can disturb the others. */
+/** The limit counts removed members, which keep running so that they can disturb the others. */
 const membersMax = 8
 
 export class CoreCluster implements Administration {
@@ -65,7 +65,8 @@ export class CoreCluster implements Administration {
   }
 
   get leader(): CoreMember | undefined {
-    // A member that has missed its own removal can be a candidate in a term that the others never reach.
+    // Ignore removed members unless they lead. One that has missed its own removal can be a candidate in a
+    // term that the others never reach.
     const relevant = [...this.members].filter(
       ([id, { status }]) => this.names.some((name) => name === id) || status?.role === 'leader',
     )
@@ -108,7 +109,7 @@ export class CoreCluster implements Administration {
 
   /** Reports a problem unless all members follow a leader, have applied its log and have served all reads. */
   findLag(): Problem {
-    // A removed member can be left in a higher term than the leader's.
+    // Rank only the current members, because a removed one can be left in a higher term than the leader's.
     const leader = this.members.get(rankMembers(this.names, this.members)[0] ?? '')?.status
     if (leader?.role !== 'leader') return 'there is no leader'
     if (leader.confState.autoLeave) return 'the joint configuration has not been left'
@@ -173,7 +174,7 @@ export class CoreCluster implements Administration {
     this.#parts.contract.propose(core, data)
   }
 
-  /** Elections are safe at any time, so a false report that the leader is gone must do no harm. */
+  /** Provokes an election, which is safe at any time, even after a false report that the leader is gone. */
   #forceElection(member: CoreMember): void {
     const { leader } = this
     const draw = this.#random.int(4)

@@ -17,7 +17,7 @@ import { Acknowledgements } from './acknowledgements.ts'
 
 interface Read {
   readonly id: MemberId
-  /** The cluster's commit index when it was requested. */
+  /** The cluster's commit index when the read was requested. */
   readonly leastIndex: number
   isDropped: boolean
 }
@@ -26,7 +26,7 @@ export class CoreContract {
   readonly #simulation: Simulation
   readonly #safety: RaftSafety
   readonly #options: CoreOptions
-  /** By context, until the response. */
+  /** The reads that have no response yet, by context. */
   readonly #reads = new Map<number, Read>()
   /** By index: a digest of the entry and of the resulting configuration. */
   readonly #applied: number[] = []
@@ -231,7 +231,8 @@ export class CoreContract {
   }
 
   /**
-   * A read without a quorum is stale only if a deposed leader still reaches a minority, which few schedules
+   * Whether a quorum has confirmed the leader since the read was requested. This is checked directly, because
+   * a read without a quorum is stale only if a deposed leader still reaches a minority, which few schedules
    * arrange. Any configuration that the leader had during this Ready may supply the quorum.
    */
   #isConfirmed(core: RawNode, context: number, appliedIndex: number): boolean {
@@ -324,7 +325,10 @@ export class CoreContract {
       this.#simulation.violate('reports', `${core.id} did not report that it is ${leadershipOf(core)}`)
   }
 
-  /** A successor that lacks a committed entry would depose the leader, and then lose the election. */
+  /**
+   * Checks that only a member with all committed entries is told to take over. Any other would depose the
+   * leader, and then lose the election.
+   */
   #checkSuccessor(core: RawNode, { type, to }: Message): void {
     if (type !== 'timeout-now') return
     const { role, log } = core.status()

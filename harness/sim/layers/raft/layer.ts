@@ -35,7 +35,7 @@ export const raftLayer: Layer<RaftScenario> = {
 const recoverWithinMs = 10_000
 /** After this, no message that a fault has delayed is still in flight. */
 const drainMs = 1000
-/** Longer than an election timeout. */
+/** How long the cluster must stay idle. It is longer than an election timeout. */
 const idleMs = 450
 
 interface Parts {
@@ -65,7 +65,7 @@ async function play({ seed, settings, schedule }: RaftScenario, parts: Parts): P
   cluster.start()
   await nemesis.run(schedule, { endMs: settings.faultsEndMs })
   await recover()
-  // The rest costs as much as the faults did, and varies much less.
+  // Only every third seed plays the rest, which costs as much as the faults did and varies much less.
   if (BigInt(seed) % 3n !== 1n) return
   await simulation.sleep(drainMs)
   await recover()
@@ -80,7 +80,7 @@ async function staysIdle({ simulation, cluster }: Parts): Promise<void> {
   await simulation.sleep(idleMs)
   if (cluster.leader?.status?.term !== term)
     simulation.violate('stable leader', `term ${term} ended without a fault`)
-  // A member that has missed its own removal keeps requesting votes.
+  // Count messages only if no member was removed. One that has missed its removal keeps requesting votes.
   else if (
     cluster.members.size === cluster.names.length &&
     cluster.busyMessages > sent + 2 * cluster.members.size

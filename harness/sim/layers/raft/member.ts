@@ -57,7 +57,7 @@ export class CoreMember {
     return this.slot.isAlive ? this.#process : undefined
   }
 
-  /** As of its last turn; undefined while it is down. */
+  /** The member's status after its last turn. Undefined while it is down. */
   get status(): MemberState | undefined {
     return this.running?.status
   }
@@ -239,7 +239,7 @@ export class CoreProcess {
     })
   }
 
-  /** The real driver first syncs a marker, and with it all earlier writes. */
+  /** Installs a snapshot. The real driver first syncs a marker, and with it all earlier writes. */
   #install(meta: SnapshotMeta): void {
     this.#parts.simulation.fire('installing-snapshot', this.core.id)
     this.after(this.#drawTransferMs(), (core) => {

@@ -24,7 +24,7 @@ interface Receiver {
   readonly streams: Map<string, StreamEnd>
 }
 
-/** Per receiver and type of message. */
+/** The number of old messages that are kept for replay, per receiver and type of message. */
 const archivedMax = 12
 
 export class CoreNetwork {

@@ -24,7 +24,7 @@ export interface RaftSettings {
   /** How often the turn after a message is postponed, so that further inputs join it. */
   readonly batchPercent: number
   readonly noise: Noise
-  /** The mean pause between requests, which are proposals and reads apart from the next two shares. */
+  /** The mean pause between requests. They are proposals and reads, except for the two percentages below. */
   readonly pauseMs: number
   readonly electionPercent: number
   readonly changePercent: number

@@ -1,7 +1,7 @@
 /**
- * Saves snapshot files from members during the faults and restores each of them. The restored keys must be
- * those that the cluster had at the file's revision, as must a streamed read, and all members must
- * report the same hash for it.
+ * Saves snapshot files from members during the faults and restores each of them. Both the restored keys and a
+ * streamed read must match what the cluster had at the file's revision, and all members must report the same
+ * hash for that revision.
  */
 import { sometimes } from '../../../../lib/platform/instrumentation/coverage.ts'
 import { type GrpcChannel, GrpcError, grpcCodes } from '../../../../lib/platform/grpc.ts'

@@ -132,8 +132,9 @@ export class StoreCluster {
   }
 
   /**
-   * Members that have all moved cannot find each other after a crash, so `docs/guides/etcd.md` asks for
-   * current flags. Half of the operators ignore that for as long as only one member has moved.
+   * Whether a member restarts with the current peer addresses in its flags. Members that have all moved
+   * cannot find each other after a crash, so `docs/guides/etcd.md` asks for current flags. Half of the
+   * simulated administrators ignore that advice for as long as only one member has moved.
    */
   #areFlagsCurrent(): boolean {
     const moved = [...this.members].filter(
@@ -185,7 +186,7 @@ export class StoreCluster {
   #follow(member: SimMember, { after: { appliedIndex } }: Step): void {
     if (!member.running || appliedIndex <= (this.#membership?.index ?? 0)) return
     const { members } = member.running.inspect.machine.peers()
-    // The initial members appear in the log one by one.
+    // Wait for all initial members, which appear in the log one by one.
     if (!this.#membership && members.length < this.#settings.members) return
     this.#membership = {
       index: appliedIndex,

@@ -60,7 +60,7 @@ export class ElectionClient {
     const request = CampaignRequest.encode({ name, lease, value: bytesOf('elected') })
     const leader = defined(CampaignResponse.decode(await this.#call('Campaign', request)).leader, 'a leader')
     const candidates = await this.#candidatesAt(undefined)
-    // The winner's key is missing if its lease has expired since the campaign.
+    // No older candidate may exist. The winner's own key may be missing, if its lease has expired since.
     if (candidates.findIndex(({ createRevision }) => createRevision === leader.rev) > 0)
       this.#violate(`${textOf(leader.key)} was elected after ${show(candidates[0])}, which still exists`)
     sometimes('store: a leader is elected while another candidate waits', candidates.length > 1)

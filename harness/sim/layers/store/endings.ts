@@ -12,9 +12,9 @@ import type { Simulation } from '../../run/simulation.ts'
 import type { StoreCluster } from './cluster.ts'
 
 const serveWithinMs = 10_000
-/** Longer than an election timeout. */
+/** The time in which a member could disrupt the leader. It is longer than an election timeout. */
 const campaignMs = 600
-/** The first rounds may still meet the aftermath of a fault. */
+/** The attempts of `servesReliably`. The first rounds may still meet the aftermath of a fault. */
 const roundsMax = 4
 const key = new TextEncoder().encode('/ending')
 const write: TxnRequest = { compare: [], success: [{ type: 'put', key, value: key }], failure: [] }
@@ -31,7 +31,7 @@ export async function playEnding(
     await serve(simulation, store.etcdClient(simulation.outside, [name]), `through ${name}`)
   await servesReliably(simulation, store)
   await releasesLog(simulation, store)
-  // Fewer than three members tolerate no failure.
+  // Fewer than three members tolerate no failure, so they get a blackout, and must serve only after it.
   const played = store.names.length < 3 ? 'blackout' : ending
   const { id, term } = store.leader?.status ?? {}
   const requireService = async (): Promise<void> => {
@@ -49,7 +49,7 @@ export async function playEnding(
     simulation.violate('stable leader', `a ${played} disrupted term ${term}`)
 }
 
-/** The port of a killed process refuses connections, so nobody needs to wait for an election timeout. */
+/** Checks that no member waits for an election timeout, since a killed leader's port refuses connections. */
 async function abandonsLeader(simulation: Simulation, store: StoreCluster, id: MemberId): Promise<void> {
   const { electionTimeoutMs, heartbeatMs } = { ...defaultTuning, ...store.tuning }
   await simulation.sleep(electionTimeoutMs - 2 * heartbeatMs)
@@ -91,7 +91,10 @@ async function servesReliably(simulation: Simulation, store: StoreCluster): Prom
   await Promise.all(clients.map((client) => client.close()))
 }
 
-/** Checkpoints are started by applied entries, so this keeps writing while a log is too long. */
+/**
+ * Checks that the members release old log entries. Only applied entries start a checkpoint, so this keeps
+ * writing while a log is too long.
+ */
 async function releasesLog(simulation: Simulation, store: StoreCluster): Promise<void> {
   const { snapshotEntries, catchUpEntries } = { ...defaultTuning, ...store.tuning }
   const client = store.nativeClient(simulation.outside)

@@ -1,8 +1,8 @@
 /**
  * Uses the request options that the recorded workload leaves out, through both client protocols: nested
  * transactions, all compares, sorting, filters, paging and filtered watches. Each response is checked against
- * the model, starting from a read of the revision before it. That needs no state, so unknown outcomes and
- * concurrent clients do not matter.
+ * the model, starting from a read of the revision before it. Such a check needs no state, so unknown outcomes
+ * and concurrent clients do not matter.
  */
 import { pick, type Random } from '../../../../lib/platform/random.ts'
 import {
@@ -98,7 +98,7 @@ export class FeatureClient {
     const expected = effect.events
       .filter(({ type }) => type === filter)
       .map((event) => showEvent({ ...event, prevKv: undefined }))
-    // At the compact revision, a watch omits changes that the same transaction has superseded.
+    // Skip a transaction that changes a key twice. At the compact revision, a watch omits the earlier change.
     const isDistinct = new Set(effect.events.map(({ kv }) => textOf(kv.key))).size === effect.events.length
     if (expected.length > 0 && isDistinct)
       await this.#checkWatch(filter === 'put' ? { noDelete: true } : { noPut: true }, expected)

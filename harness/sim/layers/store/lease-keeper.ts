@@ -14,7 +14,7 @@ import type { Simulation } from '../../run/simulation.ts'
 import type { StoreCluster } from './cluster.ts'
 
 const ttlSeconds = 2
-/** The store counts whole milliseconds, and each new leader rounds again. */
+/** The tolerance for an early expiry. The store counts whole milliseconds, and each leader rounds again. */
 const roundingMs = 10
 
 /** Runs until the simulation ends. `clockRateMax` is the highest rate of any member's clock. */

@@ -35,7 +35,7 @@ export async function contendForLock(
         { ...contenders, sort: { target: 'create', order: 'ascend' } },
         options,
       )
-      // The holder's key is missing if its lease has expired since it got the lock.
+      // No older key may exist. The holder's own key may be missing, if its lease has expired since.
       if (kvs.findIndex((kv) => textOf(kv.key) === textOf(key)) > 0)
         simulation.violate(
           'locks',

@@ -25,9 +25,9 @@ import { type FrameFaults, tapPeers } from './peer-tap.ts'
 import { withSlowReaders } from './slow-readers.ts'
 
 const dataDir = '/data'
-/** On average. A read costs a round of heartbeats. */
+/** The mean interval of the reads that check the read index. Each costs a round of heartbeats. */
 const readEveryMs = 400
-/** By then the first frame of a snapshot has arrived. */
+/** How long the first frame of a snapshot takes to arrive, at most. */
 const snapshotArrivalMs = 5
 const moveDelayMs = 20
 
@@ -217,7 +217,7 @@ export class SimMember {
     return member
   }
 
-  /** A read index must cover everything committed before the request. Clients would notice only in a race. */
+  /** Checks that a read index covers all earlier commits. Clients would notice a miss only in a race. */
   #read({ inspect }: StoreMember): void {
     const { commitIndex } = this.#options.observer.safety
     inspect.raft.readIndex((result) => {

@@ -1,4 +1,7 @@
-/** Performs administrative operations through etcd's API during faults. The store may reject any of them. */
+/**
+ * A simulated administrator, not a Kubernetes operator. It changes the cluster through etcd's API during
+ * faults. The store may reject any of its requests.
+ */
 import { type GrpcChannel, GrpcError } from '../../../../lib/platform/grpc.ts'
 import { formatAddress } from '../../../../lib/platform/network.ts'
 import { pick, type Random } from '../../../../lib/platform/random.ts'

@@ -29,7 +29,7 @@ interface TapOptions {
   readonly onSnapshotFrame: (ageMs: number) => void
 }
 
-/** From "after the next frame" to "after the next election". */
+/** The delays of late frames, which range from "after the next frame" to "after the next election". */
 export const latenessesMs = [1, 5, 30, 150, 600]
 const holdMs = 0.001
 
@@ -54,7 +54,7 @@ export function tapPeers({ network, clock, random: parent }: Platform, options: 
       if (occurs(faults.drop)) return
       const isLate = occurs(faults.reorder)
       if (!isLate) send(frame)
-      // A forwarded command relies on TCP to arrive at most once.
+      // Forwarded requests are never duplicated, because they rely on TCP to arrive at most once.
       const isRepeated =
         occurs(faults.duplicate) &&
         !messages.some(({ type }) => type === 'forward' || type === 'peer-request')

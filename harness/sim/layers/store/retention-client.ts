@@ -13,7 +13,7 @@ const compactWithinMs = 30_000
 export interface RetentionOptions {
   readonly random: Random
   readonly untilMs: number
-  /** A fast clock shortens the retention. */
+  /** The highest rate of any member's clock. A fast clock shortens the retention. */
   readonly clockRateMax: number
 }
 
@@ -43,7 +43,7 @@ export async function checkRetention(
   }
   let last: number | undefined
   await simulation.eventually('an automatic compaction', compactWithinMs, async () => {
-    // All the members that the first client knew may have been replaced.
+    // Use a new client, because all the members that the first client knew may have been replaced.
     const current = store.nativeClient(simulation.outside)
     try {
       last ??= await write(current)

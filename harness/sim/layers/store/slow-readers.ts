@@ -1,6 +1,7 @@
 /**
  * A member throttles a watcher with a megabyte of unread data, which is more than a whole run writes. To test
- * that, native connections report such a backlog for part of each second, so their watchers lag and catch up.
+ * the throttling, native connections report such a backlog for part of each second, so their watchers lag and
+ * catch up.
  */
 import type { Clock } from '../../../../lib/platform/clock.ts'
 import type { Network } from '../../../../lib/platform/network.ts'

@@ -78,7 +78,10 @@ class WalPlayer implements Player<keyof typeof kinds> {
     }
   }
 
-  /** Damage to the last frame is indistinguishable from a torn write, so that frame adds nothing. */
+  /**
+   * Damages a file, and checks the next start. Damage to the last frame is indistinguishable from a torn
+   * write, so the log first gets frames that change nothing.
+   */
   async finish(): Promise<void> {
     const random = this.#simulation.world.random.fork('damage')
     for (let round = 0; round < 2; round += 1) {
@@ -96,7 +99,8 @@ class WalPlayer implements Player<keyof typeof kinds> {
         this.#simulation.violate('durability', 'the WAL opened although it does not fit the member')
     } catch (error) {
       if (!(error instanceof WalError)) throw error
-      // These two codes would send the operator to another version or directory, instead of to a repair.
+      // Damage must not get these two codes, which send the user to another version or directory and not to a
+      // repair.
       if (error.code === 'E_WAL_VERSION' || (error.code === 'E_WAL_FOREIGN' && memberId === id))
         this.#simulation.violate('diagnosis', `damage was reported as ${error.code}`)
     }

@@ -24,7 +24,7 @@ const start: LogPosition = { index: toLogIndex(0), term: toTerm(0) }
 export class LogModel {
   /** The durable position of the state machine. Entries up to it are committed. */
   applied = start
-  /** The first is durable. */
+  /** The states that a restart may find, oldest first. The first is durable. */
   #states: readonly LogState[] = [
     {
       sequence: 0,

@@ -8,7 +8,7 @@ import type { Target } from './targets.ts'
 
 export interface ProbedTarget extends Target {
   readonly probes: readonly Probe[]
-  /** The number of its first probe. */
+  /** The number of the file's first probe. */
   readonly first: number
 }
 

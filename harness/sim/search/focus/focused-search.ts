@@ -72,7 +72,7 @@ export class FocusedSearch implements Strategy {
     const arm = this.#nextOfSurvey() ?? this.#mostRewarding()
     const layer = await layerNamed(arm.layer).load()
     if (!probed.isLoaded && this.#arms.some((each) => each.layer !== arm.layer)) {
-      // A run loads no code, so this layer cannot reach the files.
+      // Loading the layer has loaded no file with probes. A run loads no more code, so it cannot reach them.
       this.#arms = this.#arms.filter((each) => each !== arm)
       return this.next()
     }
@@ -87,10 +87,11 @@ export class FocusedSearch implements Strategy {
     return arm.runs === 0 && arm.workload ? { scenario, untilMs: surveyUntilMs } : { scenario }
   }
 
-  /** The survey leaves a layer that shows nothing new in half the time of an average seed. */
+  /** Whether to end a layer's first run, as it has hit no new probe in half an average seed's time. */
   isFruitless(cpuMs: number): boolean {
     const arm = defined(this.#running, 'the arm of a run')
-    // The cheapest layer that loads the files is usually the one that is meant to test them.
+    // The first arm is never cut short. The cheapest layer that loads the files is usually meant to test
+    // them.
     if (arm.runs > 0 || arm.workload || arm === this.#arms[0]) return false
     if (cpuMs < Math.min(fruitlessCpuMsMax, costMs(arm) / 2)) return false
     const isReached = this.#isReached
@@ -106,12 +107,13 @@ export class FocusedSearch implements Strategy {
     arm.runs += 1
     arm.cpuMs += cpuMs + 1
     for (const [probe, count] of counts) {
-      // A thousand hits in one run are not worth a thousand runs.
+      // Use the logarithm, because a thousand hits in one run are not worth a thousand runs.
       const hits = Math.log2(1 + count)
       arm.probes.set(probe, { hits: (arm.probes.get(probe)?.hits ?? 0) + hits, scenario })
       this.#hits.set(probe, (this.#hits.get(probe) ?? 0) + hits)
     }
-    // A rare state need not do harm, so the files' own counters stay aims however often they were reached.
+    // A rare state need not do harm each time, so keep aiming at the files' own counters, however often they
+    // were reached.
     if ([...counts.keys()].some((probe) => this.#focus.changed[probe] === '1'))
       for (const counter of this.#focus.counters) this.#aims.offer(layer, scenario, counter, 0)
     for (const site of sites) {
@@ -151,7 +153,7 @@ export class FocusedSearch implements Strategy {
 
   /**
    * Within a layer, an arm's time converges to the square of its credit per second. A layer's time follows
-   * only the square root, because its oracles may be the only ones that notice. Without hits, all take
+   * only the square root, because its oracles may be the only ones that notice a bug. Without hits, all take
    * turns.
    */
   #mostRewarding(): Arm {

@@ -30,7 +30,8 @@ export function instrument(source: string, first: number): { code: string; probe
     copied = offset
   }
   const visit = (node: ts.Node, outer: Probe | undefined): void => {
-    // A mutant discards a condition in this way, which must then not guide the search.
+    // A planted bug discards a condition as `void (condition)`. Add no probes, which would guide the search
+    // to it.
     if (ts.isVoidExpression(node) && ts.isParenthesizedExpression(node.expression)) return
     let parent = outer
     let suffix = ''
@@ -56,7 +57,7 @@ export function instrument(source: string, first: number): { code: string; probe
 }
 
 function isListedStatement(node: ts.Node): boolean {
-  // A function declaration is hoisted, so it can follow a `return`.
+  // A function declaration gets no probe. It is hoisted, so it can follow a `return`.
   if (!ts.isStatement(node) || ts.isFunctionDeclaration(node)) return false
   return ts.isBlock(node.parent) || ts.isCaseOrDefaultClause(node.parent)
 }
@@ -67,7 +68,7 @@ function isLoneStatement(node: ts.Node): boolean {
   return ts.isIfStatement(node.parent) || ts.isIterationStatement(node.parent, false)
 }
 
-/** Whether the statement around it can run without evaluating it. */
+/** Whether the enclosing statement can run without evaluating this expression. */
 function isOptionalExpression(node: ts.Node): boolean {
   const { parent } = node
   if (ts.isArrowFunction(parent)) return node === parent.body && !ts.isBlock(node)

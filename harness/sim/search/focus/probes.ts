@@ -36,7 +36,7 @@ export interface Hits {
   readonly sites: readonly string[]
 }
 
-/** Whether it was hit since the last call of `takeHits`. */
+/** Whether the probe was hit since the last call of `takeHits`. */
 export function isHit(probe: number): boolean {
   return counts[probe] !== 0
 }

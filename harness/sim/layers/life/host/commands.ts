@@ -31,12 +31,12 @@ import type { Waiver } from '../../../../workloads/life/ledger.ts'
 
 export interface CommandHooks {
   readonly onNote: (note: string) => void
-  /** The user has confirmed a recovery. */
+  /** Called when the user confirms a recovery. */
   readonly onConfirmed: (waiver: Waiver) => void
 }
 
 const ok: CommandReply = { isOk: true, advice: [] }
-/** Short, because the operator starts one machine after the other. */
+/** The timeout of `skedia up`. It is short, because the simulated user starts one machine after the other. */
 const upTimeoutMs = 15_000
 
 /** @throws only an error that the real command would report as E_BUG */

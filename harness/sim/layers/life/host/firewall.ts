@@ -7,7 +7,7 @@ export interface FirewallRule {
   readonly port: number
 }
 
-/** Connections that exist stay open, and carry nothing. */
+/** Blocks the traffic that matches `rules`. Existing connections stay open, and carry nothing. */
 export function behindFirewall(network: Network, name: string, rules: ReadonlySet<FirewallRule>): Network {
   return {
     ...network,

@@ -55,7 +55,7 @@ export interface HostOptions {
   /** Runs a component's command line in its process. */
   readonly run: (host: Host, process: HostProcess, args: readonly string[]) => Promise<void>
   readonly apiserverFor: (host: Host) => Address
-  /** A supervisor or command is about to perform a step of an operation, or to change its disk. */
+  /** Called before a supervisor or command performs a step of an operation, or changes its disk. */
   readonly onStep: (process: HostProcess, host: Host, step: string) => void
   readonly onChange: (process: HostProcess, host: Host) => void
 }
@@ -163,7 +163,7 @@ export class Host {
 
   start(name: string, { parent, logFile, bridge }: StartOptions = {}): HostProcess {
     const { world, lan, apiserverFor, onChange, kernel } = this.#options
-    // After a boot, the same pids belong to other processes.
+    // Begin again after a boot, so that the old pids belong to other processes.
     if (this.#table.size === 0) this.#lastPid = 100
     const pid = ++this.#lastPid
     const exit = deferred<ProcessExit>()
@@ -225,7 +225,7 @@ export class Host {
     return true
   }
 
-  /** The machine boots again at once, with no process. */
+  /** Cuts the power. The machine boots again at once, with no process. */
   cutPower(): void {
     const { world } = this.#options
     const entries = [...this.#table.values()]
@@ -240,7 +240,8 @@ export class Host {
     this.#table.delete(pid)
     this.#options.world.kill(entry.sim)
     entry.exit.resolve(outcome)
-    // A child notices that its standard input has closed, unless it is paused.
+    // Each child exits when it notices that its standard input has closed. A paused child does not notice
+    // yet.
     for (const { parent, process } of this.#table.values())
       if (parent === pid) process.platform.clock.setTimer(spawnMs, () => process.end(0))
   }
