@@ -1,4 +1,7 @@
-/** Rules that the apiserver must enforce, whoever writes. */
+/**
+ * Rules that the apiserver must enforce, whoever writes: stable identities, one binding per pod, unique
+ * allocations, active namespaces, quotas and disruption budgets.
+ */
 import { configMaps } from '../../../lib/api/core/config-map.ts'
 import { namespaces } from '../../../lib/api/core/namespace.ts'
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
@@ -22,7 +25,7 @@ import {
   type View,
 } from './invariant.ts'
 
-/** By checker. */
+/** The rules, by the name of the checker that reports them. */
 export const apiRules: Readonly<Record<string, readonly Rule[]>> = {
   'object identity': [{ kind: undefined, check: identityProblem }],
   'single binding': [
@@ -133,7 +136,7 @@ export function usageOf(
   { metadata, spec }: ResourceQuota,
   objects: ObjectLog,
 ): Readonly<Record<string, number>> {
-  // The scopes of the workloads match none of their pods.
+  // A quota with a scope counts nothing, because the scopes in the workloads match none of their pods.
   if (spec?.scopeSelector) return { pods: 0 }
   return {
     pods: objects.list(pods, metadata.namespace).filter((pod) => !isPodTerminal(pod) && isLive(pod)).length,

@@ -1,4 +1,7 @@
-/** The invariants of Jobs and CronJobs. */
+/**
+ * The invariants of Jobs and CronJobs. Each `rule` says what is guaranteed. A write is excused if any
+ * *recent* state of its owner justifies it (see `invariant.ts`).
+ */
 import { cronJobs } from '../../../lib/api/batch/cron-job.ts'
 import { jobs } from '../../../lib/api/batch/job.ts'
 import { isPodActive, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
@@ -75,7 +78,7 @@ function countingProblem(before: Job, after: Job, view: View): Problem {
   )
 }
 
-/** A work queue, which has no `completions`, starts no pod after its first success. */
+/** The limit of active pods. A work queue, without `completions`, starts no pod after its first success. */
 function activeMaxOf(job: Job, view: View): number {
   const { parallelism = 1, completions, podReplacementPolicy } = job.spec ?? {}
   const succeeded = totalOf(job, 'succeeded')
@@ -127,13 +130,13 @@ export const jobInvariant: Invariant = {
       const history = view.objects.states(jobs, `${pod.metadata.namespace}/${owner?.name}`, 0)
       const job = history.at(-1)
       if (!job || job.metadata.uid !== owner?.uid || isEnding(job)) return undefined
-      // An Indexed Job records the index of a success instead of its pod.
+      // Nothing to check: an Indexed Job records the index of a success instead of its pod.
       if (isIndexed(job) && isSucceeded(pod)) return undefined
       if (view.versionsOf(pods, pod).some((each) => failureActionOf(job, each) === 'Ignore')) return undefined
       const isRecorded = history.some((each) =>
         each?.status?.uncountedTerminatedPods?.[outcome]?.includes(pod.metadata.uid),
       )
-      // A pod that is being deleted can count as failed.
+      // A pod that is being deleted is exempt, because it may have been counted as failed whatever its phase.
       return unless(isRecorded || !isLive(pod), `lost its finalizer before it was recorded as ${outcome}`)
     }),
   ],
@@ -180,7 +183,7 @@ const latenessMsMax = ({ spec }: CronJob): number => (spec?.startingDeadlineSeco
 const historyLimitOf = ({ spec }: CronJob, outcome: string): number =>
   outcome === 'Failed' ? (spec?.failedJobsHistoryLimit ?? 1) : (spec?.successfulJobsHistoryLimit ?? 3)
 
-/** Workloads schedule only minutes of the first hour of the day in UTC, whatever their time zone. */
+/** When the CronJob is due. Workloads schedule only minutes of the first UTC hour, in any time zone. */
 function dueTimesMs({ metadata, spec }: CronJob): number[] {
   const createdMs = parseTime(metadata.creationTimestamp) ?? 0
   const dayMs = createdMs - (createdMs % (1440 * minuteMs))
@@ -191,7 +194,8 @@ function dueTimesMs({ metadata, spec }: CronJob): number[] {
 export const cronJobInvariant: Invariant = {
   rule: 'A CronJob starts each due run once, within its deadline and concurrency policy, lists its running Jobs as active, and keeps its history.',
   safety: [
-    // The Job of a recorded run may be deleted already, so only a live read of the CronJob prevents a repeat.
+    // A leader must not repeat a run that it has recorded. The run's Job may be deleted already, so only a
+    // live read of the CronJob prevents that.
     onCreate(jobs, (job, view, change) => {
       const record = view.objects
         .changesOf(cronJobs)

@@ -1,4 +1,7 @@
-/** The invariants of the controllers of tokens, certificates, roles and policies. */
+/**
+ * The invariants of the controllers of tokens, certificates, roles and policies. Each `rule` says what is
+ * guaranteed, and `invariant.ts` how stale a controller's view may be.
+ */
 import { validatingAdmissionPolicies } from '../../../lib/api/admissionregistration/validating-admission-policy.ts'
 import { certificateSigningRequests } from '../../../lib/api/certificates/certificate-signing-request.ts'
 import { configMaps } from '../../../lib/api/core/config-map.ts'
@@ -43,7 +46,7 @@ export const accountTokenInvariant: Invariant = {
       const accounts = view.states(serviceAccounts, before.metadata.namespace, accountNameOf(before))
       if (!after)
         return unless(
-          // A cached account with another uid also ends a token.
+          // A cached account with another uid also justifies the deletion.
           // See "a token names another uid" in `transcripts/exemptions.txt`.
           view.statesSince(change, serviceAccounts, accountNameOf(before)).includes(undefined) ||
             accounts.some((account) => account && !belongsTo(before, account)),

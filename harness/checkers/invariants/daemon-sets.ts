@@ -1,4 +1,11 @@
-/** The invariant of DaemonSets. */
+/**
+ * The invariant of DaemonSets: each eligible node gets one current pod, and a rollout stays within maxSurge
+ * and maxUnavailable.
+ *
+ * The controller acts on caches, so a write is excused if any *recent* version of the DaemonSet and the node
+ * justifies it (see `invariant.ts`). A limit counts only what the controller must have known. `versions` are
+ * always the recent versions of one DaemonSet.
+ */
 import { controllerRevisions } from '../../../lib/api/apps/controller-revision.ts'
 import { daemonSets, templateGeneration } from '../../../lib/api/apps/daemon-set.ts'
 import { matchesRequiredNodeAffinity } from '../../../lib/api/core/node-affinity.ts'
@@ -38,13 +45,17 @@ import {
 } from './pod-owners.ts'
 import { hashOf, hasLostRevision, historyProblem, historyRule } from './revisions.ts'
 
+/** The node that a daemon pod was created for. */
 function targetOf({ spec }: Pod): string {
   const [term] =
     spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []
   return term?.matchFields?.[0]?.values?.[0] ?? ''
 }
 
-/** Daemons tolerate the taints of node conditions, besides those of their template. */
+/**
+ * Whether the node suits the DaemonSet, given its taints with these `effects`. Besides their template's
+ * tolerations, daemons tolerate a cordon and the NoExecute taints of node conditions.
+ */
 function isEligible({ spec }: DaemonSet, node: Node | undefined, effects: readonly string[]): boolean {
   const isTolerated = (key: string, effect: string): boolean =>
     key === 'node.kubernetes.io/unschedulable' ||
@@ -63,7 +74,10 @@ function isEligible({ spec }: DaemonSet, node: Node | undefined, effects: readon
 const surgeOf = ({ spec }: DaemonSet): number => (spec?.updateStrategy?.rollingUpdate?.maxSurge ? 1 : 0)
 const isManual = ({ spec }: DaemonSet): boolean => spec?.updateStrategy?.type === 'OnDelete'
 
-/** A pod that was adopted from an earlier DaemonSet can differ in more than its image. */
+/**
+ * Whether the pod's revision differs from the DaemonSet's template in a field other than the image. That
+ * happens to a pod that was adopted from an earlier DaemonSet.
+ */
 function hasOtherTemplate(pod: Pod, set: DaemonSet, { objects }: View): boolean {
   return objects.states(controllerRevisions, `${keyOf(set)}-${hashOf(pod)}`, 0).some((revision) => {
     const spec = valueAt(revision, ['data', 'spec', 'template', 'spec'])
@@ -77,29 +91,30 @@ function hasOtherTemplate(pod: Pod, set: DaemonSet, { objects }: View): boolean 
 }
 
 /**
- * Such a pod counts as current whatever its hash. See "a DaemonSet keeps its pods after a hash collision" and
+ * Whether the pod has the DaemonSet's template generation. If so, it counts as current whatever its hash.
+ * See "a DaemonSet keeps its pods after a hash collision" and
  * "a DaemonSet keeps an adopted pod of its template generation" in `transcripts/exemptions.txt`.
  */
 function hasGeneration({ metadata }: Pod, set: DaemonSet): boolean {
   return metadata.labels?.['pod-template-generation'] === set.metadata.annotations?.[templateGeneration]
 }
 
-/** The pods of one DaemonSet on one node, in all their recent versions. */
+/** The active pods of one DaemonSet on one node, in all their recent versions. */
 interface Daemons {
-  /** It is eligible in every recent state. */
+  /** Whether the node is eligible in every recent state of the node and of the DaemonSet. */
   readonly isWanted: boolean
   readonly pods: readonly Persisted<Pod>[]
 }
 
-function daemonsOf(view: View, sets: readonly DaemonSet[]): ReadonlyMap<string, Daemons> {
-  const owned = ownedBy(view.all(pods, sets[0]?.metadata.namespace), sets[0]?.metadata.uid).filter(
+function daemonsOf(view: View, versions: readonly DaemonSet[]): ReadonlyMap<string, Daemons> {
+  const owned = ownedBy(view.all(pods, versions[0]?.metadata.namespace), versions[0]?.metadata.uid).filter(
     isPodActive,
   )
   const names = new Set(view.all(nodes).map(keyOf))
   return new Map(
     [...names].map((name) => {
       const states = view.states(nodes, undefined, name)
-      const isWanted = sets.every((set) =>
+      const isWanted = versions.every((set) =>
         states.every((node) => isEligible(set, node, ['NoSchedule', 'NoExecute'])),
       )
       return [name, { isWanted, pods: owned.filter((pod) => targetOf(pod) === name) }]
@@ -107,48 +122,49 @@ function daemonsOf(view: View, sets: readonly DaemonSet[]): ReadonlyMap<string, 
   )
 }
 
-const mayBeAvailable = (pod: Pod, sets: readonly DaemonSet[], { wallMs }: View): boolean =>
-  sets.some((set) => isAvailableAt(wallMs, set, pod))
+const mayBeAvailable = (pod: Pod, versions: readonly DaemonSet[], { wallMs }: View): boolean =>
+  versions.some((set) => isAvailableAt(wallMs, set, pod))
 
-function isSurelyAvailable(pod: Persisted<Pod>, sets: readonly DaemonSet[], view: View): boolean {
-  const isOwn = (state: Pod, set: DaemonSet): boolean =>
+/** Whether the pod was available in every recent state, so that no cache can have shown it otherwise. */
+function isSurelyAvailable(pod: Persisted<Pod>, versions: readonly DaemonSet[], view: View): boolean {
+  const isSamePod = (state: Pod, set: DaemonSet): boolean =>
     state.metadata.uid === pod.metadata.uid && isControlledBy(state, set)
-  // The last state of a pod that is being judged for its deletion does not count.
+  // Leave out the change that is being judged, which may be this pod's deletion.
   const states = view.objects.states(pods, keyOf(pod), view.horizon, view.objects.revision - 1)
   return states.every((state) =>
-    sets.every(
+    versions.every(
       (set) =>
-        state && isOwn(state, set) && isPodActive(state) && isAvailableAt(view.horizonWallMs, set, state),
+        state && isSamePod(state, set) && isPodActive(state) && isAvailableAt(view.horizonWallMs, set, state),
     ),
   )
 }
 
 /** The highest value that a limit has recently had. Percentages are rounded up. */
 function limitOf(
-  sets: readonly DaemonSet[],
+  versions: readonly DaemonSet[],
   field: 'maxSurge' | 'maxUnavailable',
   nodeCount: number,
 ): number {
-  const values = sets.map(({ spec }) => spec?.updateStrategy?.rollingUpdate?.[field] ?? 0)
+  const values = versions.map(({ spec }) => spec?.updateStrategy?.rollingUpdate?.[field] ?? 0)
   return Math.max(1, ...values.map((value) => resolveIntOrPercent(value, nodeCount, true)))
 }
 
 /** A rollout gives up an available pod only within maxUnavailable, and with a surge only for another one. */
 function availabilityProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
-  const sets = view.owners(daemonSets, pod)
-  const daemons = daemonsOf(view, sets)
+  const versions = view.owners(daemonSets, pod)
+  const daemons = daemonsOf(view, versions)
   const own = daemons.get(targetOf(pod))
-  if (!own?.isWanted || !isSurelyAvailable(pod, sets, view) || !view.isKnown(change, termOf(change)))
+  if (!own?.isWanted || !isSurelyAvailable(pod, versions, view) || !view.isKnown(change, termOf(change)))
     return undefined
   const deleted = knownDeletions(change, view)
   const isUnserved = ({ isWanted, pods: here }: Daemons): boolean =>
-    isWanted && !here.some((each) => !deleted.has(each.metadata.uid) && mayBeAvailable(each, sets, view))
-  if (sets.every(surgeOf))
+    isWanted && !here.some((each) => !deleted.has(each.metadata.uid) && mayBeAvailable(each, versions, view))
+  if (versions.every(surgeOf))
     return unless(!isUnserved(own), 'was the only available pod on its node, despite maxSurge')
-  // Of two pods on a node, Kubernetes keeps the older one, whether or not it is available.
+  // Excuse a node with two pods: Kubernetes keeps the older one, whether or not that one is available.
   if (countUids(own.pods) > 1) return undefined
   const count = [...daemons.values()].filter(isUnserved).length
-  const limit = limitOf(sets, 'maxUnavailable', daemons.size)
+  const limit = limitOf(versions, 'maxUnavailable', daemons.size)
   sometimes('limits: a DaemonSet reaches a maxUnavailable above one', count === limit && limit > 1)
   return unless(
     count <= limit,
@@ -156,12 +172,12 @@ function availabilityProblem(pod: Persisted<Pod>, view: View, change: ObjectChan
   )
 }
 
-/** A node surges while it has an available old pod, and a new one that is not yet available. */
+/** Checks maxSurge. A node surges while it has an available old pod, and a new one that is not available. */
 function surgeProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
-  const sets = view.owners(daemonSets, pod)
-  const daemons = daemonsOf(view, sets)
+  const versions = view.owners(daemonSets, pod)
+  const daemons = daemonsOf(view, versions)
   const isOld = (each: Persisted<Pod>): boolean =>
-    imageOf(each) !== imageOf(pod) && isSurelyAvailable(each, sets, view)
+    imageOf(each) !== imageOf(pod) && isSurelyAvailable(each, versions, view)
   const isStarting = (each: Persisted<Pod>): boolean => {
     const history = view.objects
       .history(pods, keyOf(each))
@@ -172,7 +188,7 @@ function surgeProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>
       history.slice(0, 1).every((creation) => view.isKnown(creation, termOf(change))) &&
       history.every(
         ({ after }) =>
-          after && isPodActive(after) && controllerOf(after) && !mayBeAvailable(after, sets, view),
+          after && isPodActive(after) && controllerOf(after) && !mayBeAvailable(after, versions, view),
       )
     )
   }
@@ -180,7 +196,7 @@ function surgeProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>
     node?.isWanted && node.pods.some(isOld) && node.pods.some(isStarting)
   if (!isSurging(daemons.get(targetOf(pod)))) return undefined
   const count = [...daemons.values()].filter(isSurging).length
-  const limit = limitOf(sets, 'maxSurge', daemons.size)
+  const limit = limitOf(versions, 'maxSurge', daemons.size)
   sometimes('limits: a DaemonSet reaches a maxSurge above one', count === limit && limit > 1)
   return unless(count <= limit, `makes ${count} nodes surge, where maxSurge is ${limit}`)
 }
@@ -193,34 +209,34 @@ export const daemonSetInvariant: Invariant = {
     onCreate(pods, surgeProblem),
     onDelete(pods, availabilityProblem),
     onCreate(pods, (pod, view, change) => {
-      const sets = view.owners(daemonSets, pod)
+      const versions = view.owners(daemonSets, pod)
       const states = view.states(nodes, undefined, targetOf(pod))
       return (
         unless(
-          sets.some((set) => states.some((node) => isEligible(set, node, ['NoSchedule', 'NoExecute']))),
+          versions.some((set) => states.some((node) => isEligible(set, node, ['NoSchedule', 'NoExecute']))),
           'is for a node that is not eligible',
         ) ??
         surplusProblem(
           change,
           view,
-          1 + Math.max(...sets.map(surgeOf)),
+          1 + Math.max(...versions.map(surgeOf)),
           (each) => targetOf(each) === targetOf(pod),
         )
       )
     }),
     onDelete(pods, (pod, view) => {
-      const sets = view.owners(daemonSets, pod)
+      const versions = view.owners(daemonSets, pod)
       const states = view.states(nodes, undefined, targetOf(pod))
       const siblings = ownedBy(view.all(pods, pod.metadata.namespace), controllerOf(pod)?.uid).filter(
         isPodActive,
       )
       const isDoubled = countUids(siblings.filter((each) => targetOf(each) === targetOf(pod))) > 1
-      const isMisplaced = sets.some((set) => states.some((node) => !isEligible(set, node, ['NoExecute'])))
-      if (sets.length === 0 || isPodTerminal(pod) || isDoubled || isMisplaced) return undefined
+      const isMisplaced = versions.some((set) => states.some((node) => !isEligible(set, node, ['NoExecute'])))
+      if (versions.length === 0 || isPodTerminal(pod) || isDoubled || isMisplaced) return undefined
       const isAvailable = view.versionsOf(pods, pod).every(isPodReady)
       return (
         unless(
-          sets.some(
+          versions.some(
             (set) =>
               !isManual(set) &&
               !hasGeneration(pod, set) &&
@@ -230,10 +246,10 @@ export const daemonSetInvariant: Invariant = {
           ),
           'was deleted, although it is wanted and up to date',
         ) ??
-        // A node that takes no new pod cannot have a replacement.
+        // With maxSurge, an available pod stays until it is replaced, unless its node takes no new pod.
         unless(
           !isAvailable ||
-            sets.some(
+            versions.some(
               (set) => surgeOf(set) === 0 || states.some((node) => !isEligible(set, node, ['NoSchedule'])),
             ),
           'was deleted before it had a replacement',

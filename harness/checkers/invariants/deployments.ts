@@ -1,4 +1,7 @@
-/** The invariants of Deployments and of the autoscaler. */
+/**
+ * The invariants of Deployments and of the autoscaler. Each `rule` says what is guaranteed. Most limits of a
+ * rollout are excused while the spec keeps changing (`steadyOwner`). `invariant.ts` defines *recent*.
+ */
 import { deployments } from '../../../lib/api/apps/deployment.ts'
 import { replicaSets } from '../../../lib/api/apps/replica-set.ts'
 import { horizontalPodAutoscalers } from '../../../lib/api/autoscaling/horizontal-pod-autoscaler.ts'
@@ -102,8 +105,9 @@ function scalingProblem(view: View, set: ReplicaSet, before: number): Problem {
 }
 
 /**
- * A step of a rollout leaves enough available pods, even while the spec keeps changing. Proportional scaling
- * promises no such thing. It is in progress until every active ReplicaSet records the Deployment's new size.
+ * Checks that a step of a rollout leaves enough available pods, even while the spec keeps changing.
+ * Proportional scaling promises no such thing, and is excused. That scaling is in progress until every active
+ * ReplicaSet records the Deployment's new size.
  */
 function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: View): Problem {
   const availableOf = (set: ReplicaSet): number =>
@@ -215,7 +219,10 @@ export const deploymentInvariant: Invariant = {
     }),
 }
 
-/** The workloads' only policy is a number of pods. A recent step in the other direction adds to it. */
+/**
+ * The largest step that the scaling rules allow. The workloads' only policy is a number of pods. An earlier
+ * step in the other direction adds to that number, so only the first step is limited.
+ */
 function stepMaxOf(rules: HPAScalingRules | undefined, isFirstStep: boolean): number {
   const [policy, ...others] = rules?.policies ?? []
   if (rules?.selectPolicy === 'Disabled') return 0

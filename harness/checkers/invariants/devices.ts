@@ -1,4 +1,7 @@
-/** Invariants of dynamic resource allocation. The workload's devices are all exclusive. */
+/**
+ * Invariants of dynamic resource allocation. Each `rule` says what is guaranteed. The workload's devices are
+ * all exclusive, so none may be allocated twice.
+ */
 import { pods } from '../../../lib/api/core/pod.ts'
 import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { claimNamesOf } from '../../../lib/api/resource/pod-claims.ts'
@@ -29,7 +32,7 @@ export function waitsForDevices(pod: Pod, view: View): boolean {
     )
 }
 
-/** The scheduler's rules. */
+/** The scheduler allocates a device only once, and binds a pod only after its claims are reserved. */
 export const allocationRules: readonly Rule[] = [
   onUpdate(resourceClaims, (before, after, { objects }) => {
     const held = objects.list(resourceClaims).flatMap(devicesOf)

@@ -1,10 +1,14 @@
 /**
- * Invariants judge changes in the log. A component acts on caches, so most of them cannot demand that a write
- * fits the current state. They demand that it fits a *recent* one: a state since the `horizon`, before which
- * everything has reached every cache. Without faults the horizon is a fraction of a second ago. For an
+ * Invariants judge the changes in the object log. A component acts on caches, so most invariants cannot
+ * demand that a write fits the current state. They demand that it fits a *recent* state, and excuse a write
+ * that any one of those states justifies.
+ *
+ * The *horizon* is the newest revision that has surely reached every cache, and a state is recent if it was
+ * current at the horizon or later. Without faults, the horizon is a fraction of a second ago. For an
  * irreversible action (`irreversible.ts`), it is never before the beginning of the reconcile.
  *
- * A deletion names the version that was judged, so the deleted object itself is judged as it last was.
+ * A deletion has the version that the component saw as its precondition, so the deleted object itself is
+ * judged in its last state.
  */
 import type { Kind } from '../../../lib/api/kind.ts'
 import { trusted } from '../../../lib/api/meta/json.ts'
@@ -24,7 +28,7 @@ import type { Problem } from '../audit/read-checks.ts'
 export type { Problem }
 
 export interface Rule {
-  /** Undefined for all kinds. */
+  /** The kind whose changes the rule checks. Undefined for all kinds. */
   readonly kind: Storage<unknown> | undefined
   readonly check: (change: ObjectChange, view: View) => Problem
 }
@@ -36,7 +40,7 @@ export interface Invariant {
   readonly safety: readonly Rule[]
   /** Checked on each call of a storage driver when it is sent, because no change in the log records it. */
   readonly checkCall?: (method: unknown, request: unknown, view: View) => Problem
-  /** Describes what the component has yet to do. Checked after the faults. */
+  /** Describes what the component has yet to do. After the faults, a run waits until nothing is left. */
   readonly findWork?: (objects: ObjectLog, wallMs: number) => Problem
 }
 
@@ -136,13 +140,13 @@ export class View {
     this.#findHorizon = findHorizon
   }
 
-  /** A revision. */
+  /** The newest revision that has surely reached every cache. The states from then on are *recent*. */
   get horizon(): number {
     this.#horizon ??= this.#findHorizon()
     return this.#horizon
   }
 
-  /** The component has read its clock at this time or later. */
+  /** The wall time at the horizon. The component has read its clock at this time or later. */
   get horizonWallMs(): number {
     const { changes } = this.objects
     const horizonMs = changes[indexAfter(changes, this.horizon) - 1]?.atMs ?? 0
@@ -159,8 +163,8 @@ export class View {
   }
 
   /**
-   * The states that a live read can have found if it followed the creation of `seen`. Unlike a cache, such a
-   * read is never older than an object that its sender has seen.
+   * The states that a live read of `name` can have found after the object of `seen` was created. Unlike a
+   * cache, a live read is never older than an object that its sender has seen.
    */
   statesSince<T extends ApiObject>(
     seen: ObjectChange<ApiObject>,
@@ -208,7 +212,7 @@ export class View {
       )
   }
 
-  /** Whether a leader must know of the change: it is the leader's own acknowledged write, or it is old. */
+  /** Whether a leader must know of the change: it is its own acknowledged write, or not after the horizon. */
   isKnown(change: ObjectChange<ApiObject>, term: ObservedTerm | undefined): boolean {
     const isOwn = change.causes.every(({ origin, outcome }) => origin.term === term && outcome !== 'unknown')
     return change.revision <= this.horizon || (change.causes.length > 0 && isOwn)

@@ -42,7 +42,7 @@ const finalUpdates: Readonly<Record<string, readonly Test<never>[]>> = {
     (before: Pod, after: Pod) => isPodReady(before) && !isPodReady(after),
     (before: Pod, after: Pod) => !isPodTerminal(before) && isPodTerminal(after),
   ],
-  // An eviction can use the allowance at once.
+  // A higher allowance is final, because an eviction can use it at once.
   PodDisruptionBudget: [
     (before: PodDisruptionBudget, after: PodDisruptionBudget) => allowedBy(after) > allowedBy(before),
   ],

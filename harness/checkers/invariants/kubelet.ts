@@ -1,4 +1,7 @@
-/** The invariant of the kubelet's writes. */
+/**
+ * The invariant of the kubelet's writes: a pod's status fits its spec and its containers, and never goes
+ * backwards. No stale cache excuses a violation.
+ */
 import { matchesRequiredNodeAffinity } from '../../../lib/api/core/node-affinity.ts'
 import { nodes } from '../../../lib/api/core/node.ts'
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
@@ -47,7 +50,7 @@ function statusProblem(before: Pod, after: Pod): Problem {
   )
 }
 
-/** A kubelet reads its Node again before it rejects a pod, so a stale cache is no excuse. */
+/** Checks a rejection for node affinity. The kubelet rereads its Node first, so no cache excuses it. */
 function rejectionProblem(before: Pod, after: Persisted<Pod>, { objects }: View): Problem {
   if (after.status?.reason !== 'NodeAffinity' || before.status?.reason === 'NodeAffinity') return undefined
   const binding = objects.history(pods, keyOf(after)).findLast((change) => !change.before?.spec?.nodeName)
@@ -60,11 +63,11 @@ function rejectionProblem(before: Pod, after: Persisted<Pod>, { objects }: View)
 
 const fails = (handler: Pick<Probe, 'exec'> | undefined): boolean => handler?.exec?.command?.[0] === 'false'
 
-/** Nothing sets the condition of a readiness gate. */
+/** Whether the pod has a failing probe, or a readiness gate, whose condition nothing in a run sets. */
 const isNeverReady = ({ spec }: Pod): boolean =>
   spec?.readinessGates !== undefined || fails(spec?.containers[0]?.readinessProbe)
 
-/** Simulated nodes run Linux without AppArmor, and allow none of the sysctls of the workloads. */
+/** Whether a kubelet must reject the pod. Simulated nodes are Linux without AppArmor or these sysctls. */
 function isInadmissible({ spec }: Pod): boolean {
   return Boolean(
     spec?.os?.name === 'windows' || spec?.securityContext?.sysctls || spec?.securityContext?.appArmorProfile,

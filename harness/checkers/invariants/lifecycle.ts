@@ -1,4 +1,7 @@
-/** The invariants of the garbage collector, namespaces, quotas and disruption budgets. */
+/**
+ * The invariants of the garbage collector, namespaces, quotas and disruption budgets. Each `rule` says what
+ * is guaranteed. `invariant.ts` says which *recent* states excuse a write.
+ */
 import { replicaSets } from '../../../lib/api/apps/replica-set.ts'
 import { findKindByGvk } from '../../../lib/api/catalog.ts'
 import { configMaps } from '../../../lib/api/core/config-map.ts'
@@ -58,7 +61,10 @@ function ownerStates(
   return own.slice(Math.max(0, own.findIndex(Boolean)))
 }
 
-/** A foreground deletion cascades. Otherwise the object's own finalizer selects the policy. */
+/**
+ * Checks the propagation policy of a deletion. A foreground deletion of an owner cascades. Otherwise the
+ * object's own finalizer selects the policy.
+ */
 function policyProblem(before: Stored, after: Stored | undefined, view: View): Problem {
   const { uid, namespace, ownerReferences = [], finalizers = [] } = before.metadata
   const hasOwnerSince = (revision: number): boolean =>
@@ -78,7 +84,8 @@ function policyProblem(before: Stored, after: Stored | undefined, view: View): P
 }
 
 /**
- * An object that referred to an owner when the collector recorded it must not be deleted for that reference.
+ * The collector records an owner that orphans its dependents. An object that referred to that owner at the
+ * time must not be deleted for that reference.
  */
 function orphanProblem({ kind, key, before }: ObjectChange, { objects }: View): Problem {
   if (isCommon(kind)) return undefined
@@ -118,7 +125,8 @@ function collectionProblem(change: ObjectChange, view: View): Problem {
   if (!isOrphaning && !removesFinalizer(change, 'foregroundDeletion')) return undefined
   const isDependent = ({ metadata }: ApiObject): unknown =>
     metadata.ownerReferences?.some((each) => each.uid === uid && (isOrphaning || each.blockOwnerDeletion))
-  // A dependent that is not orphaned gets deleted, so no stale cache excuses one that predates the request.
+  // A dependent that is not orphaned gets deleted. So no stale cache excuses overlooking a dependent that
+  // predates the owner's deletion.
   const deletedAt = view.objects.history(change.kind, change.key).findLast(beginsDeletion)?.revision ?? 0
   const known = isOrphaning
     ? new View(view.objects, view.wallMs, () => Math.max(view.horizon, deletedAt))
@@ -236,7 +244,7 @@ export const quotaInvariant: Invariant = {
   safety: [onUpdate(resourceQuotas, (_before, after, { objects }) => usageProblem(after, objects))],
   findWork: (objects) =>
     firstProblem(objects.list(resourceQuotas), (quota) => {
-      // Secrets can predate their quota, so their count is exact only in the end.
+      // Secrets can predate their quota, so their count is checked only here, after the faults.
       const usage: Readonly<Record<string, number>> = {
         ...usageOf(quota, objects),
         secrets: objects.list(secrets, quota.metadata.namespace).length,
@@ -260,7 +268,7 @@ function isHealthyIn({ spec }: PodDisruptionBudget, pod: Pod): boolean {
   )
 }
 
-/** Undefined if the budget depends on the scale of an owner that does not exist. */
+/** How many healthy pods the budget needs. Undefined if that depends on the scale of a missing owner. */
 function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: ObjectLog): number | undefined {
   const { minAvailable, maxUnavailable, selector } = spec ?? {}
   if (typeof minAvailable === 'number') return minAvailable
@@ -271,7 +279,7 @@ function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: Obje
   const owners = objects.list(replicaSets).filter((set) => uids.includes(set.metadata.uid))
   if (owners.length < new Set(uids).size) return undefined
   const scale = owners.reduce((total, set) => total + (set.spec?.replicas ?? 1), 0)
-  // Without a scale, nothing says how many pods there should be.
+  // Without a scale, nothing says how many pods there should be, so no disruption is allowed.
   if (scale === 0) return Infinity
   return minAvailable === undefined
     ? Math.max(0, scale - Number(maxUnavailable))
@@ -291,7 +299,8 @@ export const disruptionInvariant: Invariant = {
       const { namespace } = after.metadata
       const isPending = (name: string): boolean =>
         (parseTime(before.status?.disruptedPods?.[name]) ?? 0) > view.wallMs - 110_000
-      // A pod whose eviction is pending counts in no cache: it is either listed or seen to terminate.
+      // A pod whose eviction is pending is never healthy, however stale the cache: the controller finds it in
+      // `disruptedPods`, or sees it terminate.
       const healthy = view
         .all(pods, namespace)
         .filter((pod) => isHealthyIn(after, pod))

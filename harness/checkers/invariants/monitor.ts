@@ -24,7 +24,7 @@ export interface MonitorOptions {
 /** The author of the writes of controllers that have no ServiceAccount. */
 export const managerAuthor = 'controller-manager'
 
-/** These writes are harmless to an object that has replaced the intended one. */
+/** These authors need no precondition: their writes do no harm to a successor of the intended object. */
 const unconditionalAuthors = new Set(['user', 'namespace-controller', 'ttl-controller'])
 
 /** What holds for the writes of all components. */
@@ -56,7 +56,7 @@ export function preconditionOf({ body, options }: Write, field: 'uid' | 'resourc
   return valueAt(body, ['metadata', field]) ?? valueAt(options, ['preconditions', field])
 }
 
-/** Returns the check of a request that is about to be sent. */
+/** Checks every later change in the log. Returns a function to call with each write before it is sent. */
 export function monitorInvariants(options: MonitorOptions): (write: Write) => void {
   const { objects, components, violate } = options
   const general = Object.entries({ ...apiRules, preconditions: [componentRule] })
@@ -85,7 +85,7 @@ export function monitorInvariants(options: MonitorOptions): (write: Write) => vo
     for (const [checker, rules] of general) judge(checker, rules, lagging)
     const author = authorOf(change)
     const names = byAuthor.get(author) ?? []
-    // A kubelet decides from its own containers, and deletes only pods that are already terminating.
+    // A kubelet is exempt: it decides from its own containers, and deletes only pods that are terminating.
     const mustBeCurrent = names.length > 0 && author !== 'kubelet' && isIrreversible(change)
     const view = mustBeCurrent ? decidedView(change.causes, `${subject} changed for good`) : lagging
     for (const name of names) judge(name, invariants[name]?.safety ?? [], view)
@@ -101,7 +101,7 @@ export function monitorInvariants(options: MonitorOptions): (write: Write) => vo
   }
 }
 
-/** Undefined if the requests that can have made the change come from different leaders or components. */
+/** Undefined if the requests that may have made the change come from different leaders or components. */
 function authorOf({ causes }: ObjectChange): string | undefined {
   const [first] = causes
   const isClear = causes.every(

@@ -1,4 +1,7 @@
-/** The invariants of the scheduler and of the controllers of nodes. */
+/**
+ * The invariants of the scheduler and of the controllers of nodes. Each `rule` says what is guaranteed.
+ * `invariant.ts` says which *recent* states excuse a write. The scheduler's scores are not checked.
+ */
 import { leases } from '../../../lib/api/coordination/lease.ts'
 import { matchesRequiredNodeAffinity } from '../../../lib/api/core/node-affinity.ts'
 import { nodes } from '../../../lib/api/core/node.ts'
@@ -85,7 +88,8 @@ function hasUnusableDeviceClaim(objects: ObjectLog, { metadata, status }: Persis
 
 function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
   if (hasOtherScheduler(pod)) return 'belongs to another scheduler'
-  // The binding of a pod with claims waits until they are bound or attached, long after the node was chosen.
+  // For a pod with claims, any past state of the node counts. Its binding waits until the claims are bound or
+  // attached, long after the node was chosen.
   const chosenAt = claimNamesOf(pod).length > 0 || waitsForDevices(pod, view) ? 0 : view.horizon
   const node = view.objects.states(nodes, nodeOf(pod), chosenAt).findLast((each) => accepts(each, pod))
   if (!node) return `was bound to ${nodeOf(pod)}, which does not accept it`
@@ -105,7 +109,8 @@ function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Po
   if (!isKnown(pod)) return undefined
   const bound = view.objects.list(pods).filter((each) => nodeOf(each) !== '' && isKnown(each))
   const isOther = (each: Pod): boolean => each.metadata.uid !== pod.metadata.uid && !isPodTerminal(each)
-  // A pod that was bound at its first attempt cannot have been assumed on another node.
+  // Whether the scheduler's cache may have had the pod on any node. That is not so for a pod that was bound
+  // at its first attempt.
   const mayBeAssumed = (each: Pod): boolean =>
     each.status?.conditions !== undefined || !bound.some(({ metadata }) => metadata.uid === each.metadata.uid)
   return placementProblem(pod, node, {
@@ -138,7 +143,7 @@ function budgetProblem(victim: Persisted<Pod>, view: View): Problem {
   const isProtected = ({ metadata }: Pod): boolean => metadata.labels?.['app'] === protectedApp
   const budgets = view.lasting(podDisruptionBudgets, victim.metadata.namespace, isLive)
   if (!isProtected(victim) || budgets.length === 0) return undefined
-  // A pending pod may be assumed on the node, or nominated for it.
+  // Pending pods count too, because one may be assumed on the node, or nominated for it.
   const staying = view
     .all(pods)
     .filter((pod) => ['', nodeOf(victim)].includes(nodeOf(pod)) && (isProtected(pod) || pod.spec?.priority))
@@ -195,9 +200,9 @@ const hasTaint = ({ spec }: Node, name: string): boolean =>
 /** The grace period of 50 s, less the rounding of clocks. */
 const silenceMsMin = 49_000
 
-/** The controller checks all nodes every five seconds. */
+/** How long the controller may take to notice a change. It checks all nodes every five seconds. */
 const noticeMsMax = 6000
-/** A zone's rate is one node in ten seconds. */
+/** The least time between two evictions. A zone's rate is one node in ten seconds. */
 const evictionGapMsMin = 9000
 
 /** The taints that follow from the Ready condition, as `name:effect`. */
@@ -210,7 +215,10 @@ function healthTaints(node: Node | undefined): string[] {
     .sort()
 }
 
-/** A node becomes unreachable long after the faults of single requests, so its taints are not delayed. */
+/**
+ * Whether the change taints the node for eviction. Its time is reliable, because a node becomes unreachable
+ * long after the faults that delay single requests.
+ */
 function beginsEviction({ before, after }: ObjectChange<Node>): boolean {
   return (
     healthTaints(after).includes('unreachable:NoExecute') &&
@@ -325,7 +333,7 @@ export const taintEvictionInvariant: Invariant = {
       const tainted = view.objects
         .history(nodes, nodeOf(pod))
         .find(({ after }) => toleratedMs(after, pod) < Infinity)
-      // Timestamps are rounded down to seconds.
+      // Allow one second, because timestamps are rounded down to seconds.
       return unless(
         atMs - Math.max(tainted?.atMs ?? atMs, history[0]?.atMs ?? 0) >= limitMs - 1000,
         'was evicted while it tolerated the taints of its node',
@@ -349,7 +357,8 @@ function abandonmentProblem(pod: Pod, view: View, atMs: number): Problem {
   if (nodeOf(pod) === '') return unless(!isLive(pod), 'was collected, although it can still be scheduled')
   const states = view.states(nodes, undefined, nodeOf(pod))
   if (!isLive(pod) && states.some(isShutDown)) return undefined
-  // The quarantine cannot begin before a pod names the node.
+  // The collector acts only after a node has been missing for `quarantineMs`. That quarantine cannot begin
+  // before a pod names the node.
   const first = view.objects.changesOf(pods).find(({ after }) => after && nodeOf(after) === nodeOf(pod))
   const quarantineEndMs = (first?.atMs ?? atMs) + quarantineMs
   // A live read must follow the quarantine, so no stale cache excuses a Node that has existed since then.

@@ -12,16 +12,19 @@ import type {
 } from '../../../lib/api/types.ts'
 import { countUids, isLive, type Problem, unless } from './invariant.ts'
 
-/** Bounds on what the scheduler sees. They are equal in a cluster at rest. */
+/**
+ * Bounds on the scheduler's view: `certain` is what it must have seen, and `possible` what it may have seen.
+ * They are equal in a cluster at rest.
+ */
 export interface Surroundings {
   readonly certain: { readonly nodes: readonly Node[]; readonly pods: readonly Pod[] }
-  /** A pod without a node may be assumed on any. */
+  /** Here, a pod without a node counts as being on every node, because it may have been assumed on any. */
   readonly possible: Surroundings['certain']
 }
 
 export const nodeOf = ({ spec }: Pod): string => spec?.nodeName ?? ''
 
-/** No workload has both sidecars and ordinary init containers with requests. */
+/** The pod's effective request. No workload has both sidecars and ordinary init containers with requests. */
 function requestOf({ spec }: Pod, resource: string): number {
   const amountOf = (holder: Pick<Container, 'resources'> | undefined): number =>
     toMilli(parseQuantity(holder?.resources?.requests?.[resource] ?? 0))
@@ -34,7 +37,7 @@ function requestOf({ spec }: Pod, resource: string): number {
   )
 }
 
-/** `together` are the pods on the node. Workloads name one host address, so all their addresses overlap. */
+/** Checks that the pods `together` fit on the node. Workloads use one host address, so it is ignored. */
 export function crowdingProblem(node: Node | undefined, together: readonly Pod[]): Problem {
   const exceeded = ['cpu', 'memory', 'ephemeral-storage'].find(
     (resource) =>
@@ -50,7 +53,7 @@ export function crowdingProblem(node: Node | undefined, together: readonly Pod[]
   )
 }
 
-/** The pod itself is not part of its surroundings. */
+/** Checks that the pod may run on the node. `around` must not include the pod itself. */
 export function placementProblem(pod: Pod, node: Node, around: Surroundings): Problem {
   const { nodes, pods } = around.certain
   const repels = (owner: Pod, other: Pod, placed: Pod): boolean =>
@@ -73,7 +76,7 @@ export function placementProblem(pod: Pod, node: Node, around: Surroundings): Pr
   )
 }
 
-/** The first pod of a group that selects itself can go anywhere. */
+/** Whether the pod's required affinity holds. The first pod of a self-selecting group can go anywhere. */
 export function meetsAffinity(pod: Pod, node: Node, { certain, possible }: Surroundings): boolean {
   return termsOf(pod, 'podAffinity').every((term) => {
     const isPlaced = (other: Pod) => certain.nodes.some(({ metadata }) => metadata.name === nodeOf(other))
@@ -89,7 +92,7 @@ function termsOf({ spec }: Pod, type: 'podAffinity' | 'podAntiAffinity'): readon
   return spec?.affinity?.[type]?.requiredDuringSchedulingIgnoredDuringExecution ?? []
 }
 
-/** The only `namespaceSelector` of the workloads selects everything. */
+/** Whether a term of `owner` selects the pod. The workloads' only `namespaceSelector` selects everything. */
 function selects(term: PodAffinityTerm, owner: Pod, { metadata }: Pod): boolean {
   const { labelSelector, namespaceSelector, namespaces = [owner.metadata.namespace] } = term
   return (

@@ -1,4 +1,8 @@
-/** What holds for every owner of pods, and the invariants of ReplicaSets and ReplicationControllers. */
+/**
+ * What holds for every owner of pods, and the invariants of ReplicaSets and ReplicationControllers. A stale
+ * cache excuses a write that a *recent* state justifies (see `invariant.ts`), but not a miscount of the
+ * leader's own acknowledged creations and deletions.
+ */
 import { controllerRevisions } from '../../../lib/api/apps/controller-revision.ts'
 import { replicaSets } from '../../../lib/api/apps/replica-set.ts'
 import { isPodActive, isPodReady, podCondition } from '../../../lib/api/core/pod-conditions.ts'
@@ -40,7 +44,7 @@ export const imageOf = (pod: Pick<Pod, 'spec'> | undefined): string | undefined 
 export const wantedImage = ({ spec }: Templated): string | undefined => imageOf(spec?.template)
 export const replicasOf = (owner: ApiObject): number => Number(valueAt(owner, ['spec', 'replicas']) ?? 1)
 
-/** Every workload selects exactly the labels of its template. */
+/** Whether the owner selects the pod. Every workload selects exactly the labels of its template. */
 function selects({ spec }: Templated, pod: Pod): boolean {
   return matchesLabels(selectorFromLabels(spec?.template?.metadata?.labels), pod.metadata.labels)
 }
@@ -72,8 +76,8 @@ export function podsOf(objects: ObjectLog, { metadata }: ApiObject): Pod[] {
 
 /**
  * A controller must not create a pod while `limit` pods that it knows of are active, however stale its cache.
- * Each creation that it could not account for, because the response was lost or another leader or a user made
- * it, raises the limit by one.
+ * Each creation that it could not account for, because the response was lost or another leader or a user
+ * created the pod, raises the limit by one.
  */
 export function surplusProblem(
   change: ObjectChange<Pod>,

@@ -50,15 +50,16 @@ export function historyProblem(objects: ObjectLog, set: StatefulSet | DaemonSet)
 }
 
 /**
- * As in Kubernetes, a revision that is created again after a collision has a new hash, and rolls out.
- * See "a StatefulSet rolls out after a hash collision" in `transcripts/exemptions.txt`.
+ * Whether the pod's revision was deleted after a hash collision. As in Kubernetes, the revision that is
+ * created again then has a new hash, and rolls out. See "a StatefulSet rolls out after a hash collision" in
+ * `transcripts/exemptions.txt`.
  */
 export function hasLostRevision({ metadata }: Pod, set: StatefulSet | DaemonSet, view: View): boolean {
   const hash = metadata.labels?.['controller-revision-hash'] ?? ''
   const isLost = view.objects
     .changesOf(controllerRevisions)
     .some(({ key, after }) => !after && key.endsWith(hash))
-  // A successor of the same name adopts the revision, but not the count.
+  // Look at all owners of this name, because a successor adopts the revision but not the `collisionCount`.
   // See "a successor rolls out after a hash collision" in `transcripts/exemptions.txt`.
   const versions = [statefulSets, daemonSets].flatMap((kind) =>
     view.objects.history<ApiObject>(kind, objectKey(metadata.namespace, set.metadata?.name ?? '')),

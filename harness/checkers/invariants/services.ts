@@ -1,4 +1,7 @@
-/** The invariants of the controllers of Services. */
+/**
+ * The invariants of the controllers of Services. A write may list any address that was a ready backend in a
+ * *recent* state (see `invariant.ts`). After the faults, the lists must be exact.
+ */
 import { endpoints } from '../../../lib/api/core/endpoints.ts'
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'

@@ -1,4 +1,8 @@
-/** The invariant of StatefulSets. */
+/**
+ * The invariant of StatefulSets: one pod per ordinal with its own claims, created and updated in order. A
+ * write is excused if any *recent* version of the StatefulSet justifies it (see `invariant.ts`). In this
+ * file, `sets` are those versions of one StatefulSet.
+ */
 import { controllerRevisions } from '../../../lib/api/apps/controller-revision.ts'
 import { statefulSets } from '../../../lib/api/apps/stateful-set.ts'
 import { persistentVolumeClaims } from '../../../lib/api/core/persistent-volume-claim.ts'
@@ -90,7 +94,7 @@ function updateProblem(view: View, set: StatefulSet, pod: Pod, change: ObjectCha
   )
 }
 
-/** The recent states of the set's `currentRevision`. Undefined where the set did not have it. */
+/** The recent states of the set's `currentRevision`. Undefined where it was missing or had another owner. */
 function currentRevisions(view: View, { metadata, status }: StatefulSet): (ControllerRevision | undefined)[] {
   return view
     .states(controllerRevisions, metadata.namespace, status?.currentRevision ?? '')
@@ -98,8 +102,9 @@ function currentRevisions(view: View, { metadata, status }: StatefulSet): (Contr
 }
 
 /**
- * Below the partition, a pod comes back in the current revision, unless that is lost. During faults, some
- * recent state would excuse any revision. But caches do not go back, so the leader's last status is a bound.
+ * Below the partition, a pod comes back in the current revision, unless that revision is lost. During faults,
+ * some recent state would excuse any revision. But caches do not go back, so only the states since the
+ * leader's last write of the status count.
  */
 function revisionProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
   const term = termOf(change)
@@ -113,7 +118,7 @@ function revisionProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Probl
     .changesOf(statefulSets)
     .findLast((each) => each.after?.metadata.uid === controllerOf(pod)?.uid && isOwn(each) && isOwn(change))
   const { currentRevision, updateRevision, collisionCount } = report?.after?.status ?? {}
-  // The report of a collision only repeats the earlier status.
+  // A status that reports a collision only repeats the earlier one, and says nothing about the cache.
   const cached = currentRevision === updateRevision || collisionCount ? undefined : currentRevision
   const sets = view
     .owners(statefulSets, pod)
@@ -237,7 +242,7 @@ export const statefulSetInvariant: Invariant = {
     firstProblem(objects.list(statefulSets).filter(isLive), (set) => {
       const owned = podsOf(objects, set)
       const wanted = replicasOf(set)
-      // The claims of the workloads never bind.
+      // The claims of the workloads never bind, so a pod with claims never becomes ready.
       const hasClaims = set.spec?.volumeClaimTemplates !== undefined
       const { observedGeneration, availableReplicas = 0 } = set.status ?? {}
       return (

@@ -1,4 +1,4 @@
-/** The invariants of the volume controllers. */
+/** The invariants of the volume controllers, each stated in its `rule`. See `invariant.ts` for excuses. */
 import { nodes } from '../../../lib/api/core/node.ts'
 import { persistentVolumeClaims } from '../../../lib/api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../../lib/api/core/persistent-volume.ts'
@@ -256,7 +256,8 @@ export const attachDetachInvariant: Invariant = {
       ),
     ),
     onCreate(volumeAttachments, (attachment, view, change) => {
-      // A request that timed out may still be processed (StatusReasonTimeout), and nothing can withdraw it.
+      // Excuse a creation that the leader does not know of. A request that timed out may still be processed
+      // (StatusReasonTimeout), and nothing can withdraw it.
       if (!view.isKnown(change, termOf(change))) return undefined
       const rival = rivalsOf(view.objects, attachment).find((other) => {
         const creation = view.objects
@@ -282,7 +283,8 @@ export const attachDetachInvariant: Invariant = {
         (pod) => claim && uses(pod, claim) && pod.spec?.nodeName === spec.nodeName && !isPodTerminal(pod),
       )
       const csi = volume?.spec?.csi
-      // No node of the workloads reports a volume for the six minutes after which an unready one loses it.
+      // A volume may be detached from an unready node after six minutes even if it is mounted. That needs no
+      // exemption here, because no node of the workloads reports a volume for so long.
       const isMounted = view
         .states(nodes, undefined, spec.nodeName)
         .every((node) => csi && node?.status?.volumesInUse?.includes(uniqueVolumeName(csi)))

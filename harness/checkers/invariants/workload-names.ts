@@ -1,7 +1,10 @@
 /** The names by which the invariants recognize the objects of a workload. */
 export const csiClass = 'csi'
 export const zoneLabel = 'topology.kubernetes.io/zone'
-/** With at most three nodes a zone is never partially disrupted, so its eviction rate is constant. */
+/**
+ * The zone of the nodes that send no heartbeat. With at most three nodes, a zone is never partially
+ * disrupted, so its eviction rate is constant.
+ */
 export const silentZone = 'silent'
 export const outOfServiceTaint = 'node.kubernetes.io/out-of-service'
 /** The value of the label `app` on the pods of which the budget allows no disruption. */
