@@ -43,7 +43,7 @@ export const accessWorkload: Workload = {
   },
 }
 
-/** The decision must follow from some state of the binding and of the role that a cache can have held. */
+/** The guest's authorization must follow from states of the binding and role that a cache can have held. */
 async function requestAsGuest(user: User, action: string, server: number): Promise<void> {
   const { guests, objects, check } = user.context
   const client = guests?.clients[server]

@@ -9,7 +9,7 @@ import { type Variant, type VariantGroup, variantSampler } from './variants/vari
 import type { Parameter, Verb, Workload } from './workload.ts'
 
 export interface Action {
-  /** From the start of the run. An action does not wait for earlier ones. */
+  /** The time from the start of the run. An action does not wait for earlier ones. */
   readonly atMs: number
   /** Selects the client, and with it the apiserver. */
   readonly user: number
@@ -24,9 +24,9 @@ export interface ActionOptions {
   readonly workloads: readonly Workload[]
   readonly startMs: number
   readonly endMs: number
-  /** Per workload. */
+  /** The number of bursts per workload. */
   readonly bursts: number
-  /** The actions of a burst begin within a few milliseconds, so they race. */
+  /** The most actions in one burst. They begin within a few milliseconds, so they race. */
   readonly burstMax: number
 }
 

@@ -117,7 +117,7 @@ export const replicationWorkload: Workload = {
     ),
     'delete-pod': deletePod,
   },
-  // An autoscaler acts on a timer, so the cluster would never be at rest.
+  // Delete the autoscalers. They act on a timer, so the cluster would never be at rest.
   finish: (user) => user.of(horizontalPodAutoscalers).deleteCollection(),
 }
 
@@ -158,13 +158,14 @@ export const deploymentsWorkload: Workload = {
   },
 }
 
-/** For simulated nodes, on which more pods and a failing pull cost nothing. */
+/** Adds whole rollouts as verbs, for simulated nodes, on which more pods and a failing pull cost nothing. */
 export function withScriptedRollouts(workload: Workload): Workload {
   return {
     ...workload,
     verbs: {
       ...workload.verbs,
-      // Other rollouts end so soon that a change of size hardly ever meets two active ReplicaSets.
+      // Scales a rollout that is stuck. Others end so soon that scaling hardly ever meets two active
+      // ReplicaSets.
       'scale-stuck-rollout': verb(
         { replicas: [2, 2, 2, 5], maxSurge: [1, 2] },
         async (user, { replicas, maxSurge }) => {
@@ -193,7 +194,7 @@ export function withScriptedRollouts(workload: Workload): Workload {
   }
 }
 
-/** Races can leave parts of a stuck rollout without an owner, and stale controllers can create more. */
+/** Deletes all parts of stuck rollouts, including orphans of races and what stale controllers add. */
 export async function removeStuckRollouts(user: User): Promise<void> {
   const kinds = [anyKind(deployments), anyKind(daemonSets), anyKind(replicaSets), anyKind(pods)]
   const findStuck = () =>
@@ -315,11 +316,13 @@ export const jobsWorkload: Workload = {
     'delete-pod': deletePod,
   },
   finish: async (user) => {
-    // A failed pod carries the failure count of its index, so it is tracked until its replacement exists.
+    // Resume suspended Jobs that count failures per index. A failed pod carries the count of its index, so it
+    // stays tracked until its replacement exists.
     for (const { metadata, spec } of user.all(jobs))
       if (spec?.suspend && spec.backoffLimitPerIndex !== undefined)
         await user.patch(jobs, metadata.name, { spec: { suspend: false } })
-    // Only its Job ends the restarts of a failing pod. An orphaning deletion may still be in progress.
+    // Delete orphaned pods that restart on failure, because only a Job would end their restarts. First wait
+    // for any orphaning deletion that is in progress.
     const restarting = () => user.all(pods).filter(({ spec }) => spec?.restartPolicy === 'OnFailure')
     const isOrphaning = () => user.all(jobs).some(({ metadata }) => metadata.finalizers?.includes('orphan'))
     while (restarting().length > 0 && isOrphaning()) await user.sleep(500)
@@ -359,8 +362,8 @@ export const cronJobsWorkload: Workload = {
       ),
     ),
   },
-  // As in Kubernetes, a run stays due if its Job is taken from the CronJob before the run is recorded.
-  // See "a run stays due after its Job is disowned" in `transcripts/exemptions.txt`.
+  // Suspend a CronJob whose Job was taken from it before the run was recorded. As in Kubernetes, that run
+  // stays due. See "a run stays due after its Job is disowned" in `transcripts/exemptions.txt`.
   finish: async (user) => {
     for (const { metadata, status } of user.all(cronJobs)) {
       const firstRun = Math.floor(user.context.platform.clock.wallMs() / 86_400_000) * 1440 + 1

@@ -13,10 +13,10 @@ import { Selection } from '../../lib/client/model/read-model.ts'
 import { describeObject, listProblem, WatchCheck } from '../checkers/audit/read-checks.ts'
 import type { User } from './user.ts'
 
-/** Enough for a first list, unless a fault delays it. */
+/** How long the informer runs before its pause. That is enough for a first list, unless a fault delays it. */
 const beforePauseMs = 100
 
-/** With `pauseMs`, it stops for that long and then resumes with its cache, as in a new leader. */
+/** With `pauseMs`, the informer stops for that long and then resumes with its cache, as in a new leader. */
 export async function inform(
   user: User,
   kind: Kind,

@@ -47,7 +47,7 @@ export const csiWorkload: Workload = {
   },
   verbs: {
     use: verb({ claimName: names, nodeName: nodeNames, replaces: flag }, useClaim),
-    // The second node wants a new volume so soon that its first attachment may be missing from a cache.
+    // A second node wants the volume so soon that a cache may still lack the volume's first attachment.
     move: verb({ afterMs: [30, 300], replaces: flag }, async (user, { afterMs, replaces }) => {
       const claimName = `csi-moved-${user.serial}`
       await useClaim(user, { claimName, nodeName: 'csi-2', replaces: false })
@@ -63,7 +63,8 @@ export const csiWorkload: Workload = {
       user.patch(persistentVolumeClaims, name, { spec: { resources: { requests: { storage } } } }),
     ),
     'delete-claim': verb({ name: names }, (user, { name }) => user.delete(persistentVolumeClaims, name)),
-    // The deletion of a volume fails for a while, and an administrator uses that time to retain it.
+    // The deletion of a volume fails for a while, and an administrator uses that time to change its policy to
+    // Retain.
     rescue: verb({}, async (user) => {
       const name = `csi-rescued-${user.serial}`
       const claim = await user.create(persistentVolumeClaims, name, { spec: claimSpec(csiClass) })
@@ -100,7 +101,8 @@ export const csiWorkload: Workload = {
       await user.delete(nodes, nodeName)
     }),
   },
-  // No kubelet unmounts a volume, or ends a graceful deletion.
+  // Delete the nodes and the terminating pods, because no kubelet unmounts a volume or ends a graceful
+  // deletion.
   finish: async (user) => {
     for (const { metadata } of user.all(nodes))
       if (nodeNames.includes(metadata.name)) await user.delete(nodes, metadata.name)

@@ -1,6 +1,6 @@
 /**
- * Custom resources as owners and dependents. The garbage collector learns of their kind through discovery,
- * and so later than of a built-in object that owns them.
+ * Custom resources as owners and dependents. The garbage collector learns of their kind through discovery, so
+ * it sees a built-in owner before that owner's custom dependents.
  */
 import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
 import { configMaps } from '../../lib/api/core/config-map.ts'

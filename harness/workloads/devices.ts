@@ -90,7 +90,8 @@ export const devicesWorkload: Workload = {
       await createPod(user, { resourceClaimTemplateName: 'gpus-1' })
     }),
   },
-  // With enough devices, and without the claims that may be gone or never be attached, every pod must run.
+  // Every pod must be able to run in the end. So add enough devices, and delete the pods whose claims may be
+  // gone or may never be attached.
   finish: async (user) => {
     await user.patch(resourceSlices, 'rack', { spec: { devices: devicesOf(128) } })
     for (const { metadata, spec } of user.all(pods))

@@ -23,7 +23,7 @@ function pathOf(kind: string, field: string): readonly string[] {
     .replace(/^container\./, 'pod.containers.0.')
     .replace(/^pod(?=\.)/, podSpecs[kind] ?? 'spec.template.spec')
     .replace(/^(?=labels|annotations|finalizers|ownerReferences)/, 'metadata.')
-  // The key of a label or an annotation may contain dots.
+  // The key of a label or an annotation may contain dots, so it is not split.
   const [path = '', key] = full.split(/(?<=\.labels|\.annotations)\.(.*)/)
   return [...path.split('.'), ...(key ? [key] : [])]
 }

@@ -194,7 +194,8 @@ export const nodesWorkload: Workload = {
       try {
         await user.delete(nodes, node)
       } finally {
-        // A running kubelet takes minutes to notice.
+        // Reboot the node so that it registers again. A running kubelet would take minutes to notice the
+        // deletion.
         await user.sleep(1000)
         user.context.nodes?.reboot(node)
       }
@@ -204,7 +205,7 @@ export const nodesWorkload: Workload = {
     ),
   },
   finish: async (user) => {
-    // A pod with a brief toleration would be evicted and replaced on the same node forever.
+    // Cordon the tainted nodes. A pod with a brief toleration would be evicted and replaced there forever.
     for (const { metadata, spec } of user.all(nodes))
       if (spec?.taints?.some(({ key, effect }) => key === taintKey && effect === 'NoExecute'))
         await user.patch(nodes, metadata.name, { spec: { unschedulable: true } })
@@ -283,8 +284,8 @@ export const volumesWorkload: Workload = {
     'delete-claim': verb({ name: names }, (user, { name }) => user.delete(persistentVolumeClaims, name)),
     'delete-volume': verb({ index: indexes }, (user, { index }) =>
       user.withOne(persistentVolumes, index, async ({ metadata, spec, status }) => {
-        // As in Kubernetes, a provisioned volume that is deleted before its binding blocks its claim.
-        // See "a volume is deleted before its binding" in `transcripts/exemptions.txt`.
+        // Spare a provisioned volume until it is bound. As in Kubernetes, an earlier deletion blocks its
+        // claim. See "a volume is deleted before its binding" in `transcripts/exemptions.txt`.
         if (!spec?.csi || status?.phase === 'Bound') await user.delete(persistentVolumes, metadata.name)
       }),
     ),

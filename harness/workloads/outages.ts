@@ -7,7 +7,7 @@ import { templateOf } from './manifests.ts'
 import { verb, type Workload } from './workload.ts'
 
 const names = ['silent-1', 'silent-2', 'silent-3']
-/** This is also the name of a second zone. */
+/** The name of a node that registers late, and of its zone. */
 const lateNode = 'late'
 /** Keeps the pods of other workloads away. */
 const reserved = { key: 'example.com/reserved', effect: 'NoSchedule' }
@@ -66,7 +66,8 @@ export const outagesWorkload: Workload = {
         spec: { taints: [reserved, { key: outOfServiceTaint, effect: 'NoExecute' }] },
       })
       const pod = templateOf('stranded', 1, { nodeName: name, tolerations: [{ operator: 'Exists' }] })
-      // The apiserver would copy the node's zone, and the model of the API would not.
+      // Set the zone label here. The apiserver would copy it from the node, but the model of the API would
+      // not.
       const labels = { ...pod.metadata?.labels, [zoneLabel]: lateNode }
       await user.create(pods, name, { ...pod, metadata: { ...pod.metadata, labels } })
       await user.sleep(500)

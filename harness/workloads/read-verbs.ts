@@ -71,7 +71,7 @@ function selectorOf(text: string): SelectorOptions {
   return text.includes('.') ? { fieldSelector: text } : { labelSelector: text }
 }
 
-/** A number counts back through the kind's changes. */
+/** The resourceVersion of a read. A number counts back through the kind's changes. */
 function versionOf(
   { context: { objects } }: User,
   kind: Kind,

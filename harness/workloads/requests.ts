@@ -242,7 +242,7 @@ export const admissionWorkload: Workload = {
       'status',
     )
   },
-  // An apiserver enforces a quota only once its cache has it.
+  // Wait until each apiserver's cache has the quota, because only then does that apiserver enforce it.
   checkSetUp: (user) => user.of(resourceQuotas).get('q', { resourceVersion: '0' }),
   verbs: {
     create: createConfigMap,
@@ -348,7 +348,7 @@ export function evict(
     metadata: { name },
     deleteOptions: { preconditions },
   }
-  // The client would otherwise retry for minutes while the budget's status is out of date.
+  // Give up after a second. The client would retry for minutes while the budget's status is out of date.
   const abort = new AbortController()
   const timer = user.context.platform.clock.setTimer(1000, () => abort.abort(new Abandoned()))
   return user

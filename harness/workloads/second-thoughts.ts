@@ -1,6 +1,6 @@
 /**
- * Verbs for the simulation in which a user changes something just before a controller would act for good. A
- * controller that decides from a lagging cache then deletes what the user has kept.
+ * Verbs for the simulation in which a user changes something just before a controller would act irreversibly.
+ * A controller that decides from a lagging cache then deletes what the user has kept.
  */
 import { daemonSets } from '../../lib/api/apps/daemon-set.ts'
 import { replicaSets } from '../../lib/api/apps/replica-set.ts'
@@ -58,7 +58,7 @@ export const scaleBackUp: Verb = verb({}, async (user) => {
   }
 })
 
-/** Its pod can come and go while a cache lags, which leaves no trace of the success but the Job's status. */
+/** A Job whose pod can come and go while a cache lags. Only the Job's status then records the success. */
 export const runOnce: Verb = verb({}, (user) =>
   user.create(jobs, `once-${user.serial}`, { spec: { template: taskOf('true') } }),
 )

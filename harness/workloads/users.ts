@@ -18,7 +18,7 @@ const retryMs = 250
 export interface UsersOptions extends Omit<UserContext, 'expect'> {
   readonly clients: readonly ApiClient[]
   readonly actions: readonly Action[]
-  /** Followed by a workload's name, it names that workload's namespace. */
+  /** Each workload's namespace is this prefix followed by the workload's name. */
   readonly prefix: string
 }
 

@@ -21,7 +21,7 @@ export interface Workload {
   readonly controllers: readonly string[]
   /** Runs before the first action, and is repeated until it succeeds. */
   readonly setUp?: (user: User) => Promise<unknown>
-  /** Runs after `setUp` through each client, and is repeated until that client's apiserver passes it. */
+  /** Runs after `setUp` through each client, and is repeated until it succeeds on that client's apiserver. */
   readonly checkSetUp?: (user: User) => Promise<unknown>
   /** Every scenario begins with the first verb, which should create something. */
   readonly verbs: Readonly<Record<string, Verb>>

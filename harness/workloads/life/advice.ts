@@ -1,7 +1,7 @@
 /**
- * An operator who knows nothing about Skedia, and runs what `skedia status` and error messages advise. The
- * simulation and the tests with real processes share it. It reads the same words as a person: a command, and
- * a remark that may name a machine or a condition.
+ * An *operator*, a simulated administrator who knows nothing about Skedia, and runs what `skedia status` and
+ * error messages advise. The simulation and the tests with real processes share it. It reads the same words
+ * as a person: a command, and a remark that may name a machine or a condition.
  */
 import type { Fix } from '../../../lib/component/cli-error.ts'
 import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
@@ -33,7 +33,7 @@ export interface Site {
   repair(machine: string, command: string): Promise<void> | void
 }
 
-/** An error's advice can lead to another error. */
+/** How deep advice is followed, because the advice of an error can lead to another error. */
 const depthMax = 3
 const addressPattern = /\d+\.\d+\.\d+\.\d+/g
 
@@ -71,7 +71,7 @@ export async function follow(site: Site, here: string, fixes: readonly Fix[], de
   return hasActed
 }
 
-/** A token can come from another machine if the named one is gone. */
+/** The machine on which to run a fix. A token can come from another machine if the named one is gone. */
 function machineFor(
   site: Site,
   here: string,

@@ -23,7 +23,7 @@ import { checkTolerance, failoverMaxMs } from './tolerance.ts'
 /** A cut or an impairment, which the process table does not show. */
 interface Hidden {
   readonly names: readonly string[]
-  /** The process that it may end with. */
+  /** The process whose restart may end the fault. */
   readonly holder: string
   readonly startTicks: number | undefined
 }
@@ -63,7 +63,8 @@ export class Claims {
     try {
       await supervisorTarget({ ...control, impair }).inject(fault)
     } catch (error) {
-      // The supervisor may be starting or stopping.
+      // Tolerate the error after an event with unspecified effects: the supervisor may be starting or
+      // stopping.
       if (this.knowsAllFaults) throw error
       return []
     } finally {
@@ -107,7 +108,8 @@ export class Claims {
     const hasChanged = action === 'heal' ? touched.length > 0 : hit.some((one) => before(one) !== after(one))
     const isReached = action === 'heal' || !changed || hit.some((one) => after(one) === statesAfter[action])
     sometimes('life: a fault command changes nothing', !hasChanged)
-    // A machine can also be paused or lose its power when its processes are in that state already.
+    // The report must match the processes. A machine is an exception: pausing it or cutting its power can be
+    // a change even if its processes are in that state already.
     if (
       (changed === hasChanged && isReached) ||
       (changed && (hit.length > 1 || args.includes('--power-off')) && before(name) !== 'running')
@@ -152,7 +154,7 @@ export class Claims {
       status = (await observer.machine.skedia('status')).status
       return status && (this.findUnnamed(status) ?? (await this.#findUnready(status)))
     }
-    // A process that nobody has commanded can exit or start between the two observations.
+    // Retry, because a process can exit or start on its own between the two observations.
     await observer.eventually(
       oracle,
       'a true status',
@@ -197,7 +199,7 @@ export class Claims {
     }
   }
 
-  /** The processes, pods and partitions that have or are a fault. */
+  /** The processes and pods that have a fault, and the partitions. */
   #faulty(): readonly string[] {
     const stateOf = this.#states()
     return [

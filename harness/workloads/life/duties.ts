@@ -33,7 +33,8 @@ export async function checkDuties(observer: Observer, value: string, random: Ran
     return differs(await readText(body), 'started\n')
   })
   await checkStatuses(observer)
-  // The container should often live through several events, and a real backoff takes long.
+  // Check a restart only now and then. The container should often live through several events, and a real
+  // backoff takes long.
   if (random.int(observer.site.isTimeVirtual ? 3 : 12) === 0) await checkRestart(observer, random)
 }
 

@@ -67,7 +67,7 @@ const mixes = {
 
 export type Mix = keyof typeof mixes
 
-/** The work that precedes an event is in full swing for about this long. */
+/** The latest start of an event. The work that precedes it stays at its peak for about this long. */
 const offsetMaxMs = 2500
 /** The pauses after an event. */
 const shortMs = [10, 100, 2500]
@@ -96,7 +96,10 @@ export function sampleEvents(
     .flat(2)
 }
 
-/** Two members elect a leader without writes that the third has acknowledged. Chance alone is too slow. */
+/**
+ * A round that forks the store, which chance would take too long to do. Two members elect a leader without
+ * writes that the third has acknowledged.
+ */
 const forks = fc
   .shuffledSubarray(members, { minLength: 3 })
   .map(([absent = '', reverted = '', witness = '']): Fault[] => {
@@ -111,7 +114,7 @@ const forks = fc
     ]
   })
 
-/** Whether the user injects it through the supervisor, and ends it with `skedia heal`. */
+/** Whether the user injects the event through the supervisor, and ends it with `skedia heal`. */
 export function isImpairment(event: Fault): boolean {
   return impairments.some(([kind]) => kind === event.kind)
 }
@@ -135,7 +138,8 @@ function eventsOf(rows: readonly Row[], durationsMs: readonly number[]): fc.Arbi
         ...(fault.kind === 'operation' && { seed: fault.atMs, durationMs: 0 }),
         ...('to' in fault && { to: otherMember(target, fault.atMs) }),
         ...(fault.kind === 'split' && { from: [fault.atMs % 3 ? otherMember(target, fault.atMs) : 'rest'] }),
-        // `status` may reuse a response to a probe for this long.
+        // Wait longer after a firewall, because `status` may reuse the response to a probe for
+        // `probeEveryMs`.
         ...(fault.kind === 'firewall' && { durationMs: fault.durationMs + probeEveryMs }),
         target,
         atMs: fault.atMs % offsetMaxMs,

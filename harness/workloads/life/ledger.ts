@@ -129,7 +129,7 @@ export class Ledger {
     const { platform, root } = observer.machine
     await observer.eventually(oracle, 'the data', async () => {
       const [{ metadata }, shell] = [await observer.pod(survivor), await observer.shell(survivor)]
-      // An emptyDir ends with its pod, as after an eviction.
+      // An emptyDir ends with its pod, as after an eviction, so a new pod gets the file again.
       if (this.#scratchOf !== metadata.uid) await shell.write('/scratch/kept', 'kept')
       this.#scratchOf = metadata.uid
       const problems = [differs(await shell.read('/scratch/kept'), 'kept')]
@@ -141,7 +141,8 @@ export class Ledger {
       }
       return problems.find(Boolean)
     })
-    // `readBackup` resolves symbolic links, and the root of a real machine is one.
+    // Put the root before each path only at the end. `readBackup` resolves symbolic links, and the root of a
+    // real machine is such a link.
     const files: Files = {
       ...platform.files,
       stat: (path) => platform.files.stat(root + path),

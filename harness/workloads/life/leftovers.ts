@@ -64,7 +64,7 @@ function* leftoversOfMachine(observer: Observer, all: readonly Pod[]): Iterable<
     if (!hasOwner(path) || !platform.files.readLink(root + path).startsWith(`${dir}/`)) yield path
   for (const path of pathsIn(observer, '/var/log/containers'))
     if (!hasOwner(platform.files.readLink(root + path))) yield path
-  // The download of a pull that failed is kept for an hour.
+  // A file that is named after a digest is the download of a failed pull, which is rightly kept for an hour.
   for (const path of pathsIn(observer, `${dir}/images/tmp`))
     if (!/-[0-9a-f]{64}$/.test(nameOf(path))) yield path
 }
@@ -151,7 +151,7 @@ function pathsIn({ machine: { platform, root } }: Observer, directory: string): 
   return names.map((name) => `${directory}/${name}`)
 }
 
-/** The kubelet can remove a cgroup at any moment. */
+/** Undefined if the file is gone, because the kubelet can remove a cgroup at any moment. */
 function unlessGone<T>(read: () => T): T | undefined {
   try {
     return read()

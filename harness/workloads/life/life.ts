@@ -65,7 +65,7 @@ export class Life<M extends Machine = Machine> {
     })
   }
 
-  /** Overlapping events in the middle of new work, the recovery, and all oracles. @throws LifeViolation */
+  /** Plays a round: overlapping events during new work, the recovery, all oracles. @throws LifeViolation */
   async suffer(round: readonly Fault[], perform?: Perform): Promise<void> {
     const { observer, operator, ledger } = this
     const { clock } = observer.machine.platform
@@ -78,10 +78,10 @@ export class Life<M extends Machine = Machine> {
     for (const event of round) {
       this.log(`round ${this.#round} ${describeFault(event)}`)
       await observer.sleep(event.atMs)
-      // What is stored between a copy and its return would rightly be lost.
+      // Finish the work first, because whatever is stored between a copy and its return would rightly be
+      // lost.
       if (event.kind === 'old-copy' || event.kind === 'move-directory') await work
-      // Each kind of file gets its turn to be stored last, because a later sync could hide that it lacks its
-      // own.
+      // Vary which kind of file is stored last, because the sync of a later file could hide a missing sync.
       if (event.when === 'stored') {
         const first = this.#random.int(Math.max(1, stores.length))
         for (const store of [...stores.slice(first), ...stores.slice(0, first)]) await store()
@@ -96,7 +96,8 @@ export class Life<M extends Machine = Machine> {
       await observer.sleep(event.durationMs)
       this.injections.push({ fault: event, targets, startMs, endMs: clock.monotonicMs() })
     }
-    // An operation stops processes on purpose, and `status` then names only the operation.
+    // Skip the check after an operation, which stops processes on purpose. `status` then names only the
+    // operation.
     if (round.every(({ kind }) => !['operation', 'rotate', 'upgrade'].includes(kind)))
       await this.#claims.checkStatus()
     const status = await this.settle()
@@ -147,8 +148,8 @@ export class Life<M extends Machine = Machine> {
       !machine.processes().some(({ name }) => name === event.target)
     )
       return []
-    // While another member is down, a member that returns to an old copy forgets writes that a majority had
-    // only with it.
+    // While another member is down, a member that returns to an old copy forgets writes for whose majority it
+    // was needed. The store may then fork.
     if (event.kind === 'old-copy' && event.when) ledger.forkRevision = ledger.highestRevision
     await (event.kind === 'operation' && perform ? perform(event) : operator.suffer(machine, event))
     return [event.target]
@@ -204,7 +205,7 @@ export class Life<M extends Machine = Machine> {
     ])
   }
 
-  /** Each pod that the event has hit gets to where it was going. Then all but the newest are deleted. */
+  /** Waits until the round's pods run and its Job has finished. Then deletes all but the newest. */
   async #endVisitors(): Promise<void> {
     const { observer } = this
     const round = this.#round
@@ -214,7 +215,8 @@ export class Life<M extends Machine = Machine> {
       for (const pod of [pulling, initializing]) {
         await observer.create(pods, pod)
         const { metadata, status } = await observer.pod(pod.metadata?.name ?? '')
-        // A node that is short of disk evicts pods, and rejects new ones.
+        // Delete an evicted pod, to create it again. A node that is short of disk evicts pods, and rejects
+        // new ones.
         if (status?.reason === 'Evicted') await observer.all(pods).delete(metadata.name)
         await observer.shell(metadata.name)
       }

@@ -15,7 +15,7 @@ import { LifeViolation, type Observer } from './observer.ts'
 import { rotate } from './rotation.ts'
 import { survivor } from './workload.ts'
 
-/** Most events leave the rest to the operator: whatever they stop stays down. */
+/** Injects one event. Most events leave the repair to the operator: whatever they stop stays down. */
 export async function injectInto(
   observer: Observer,
   machine: Machine,
@@ -102,7 +102,8 @@ async function revertMember(observer: Observer, name: string): Promise<void> {
   const putBack = await machine.copy(directory)
   await machine.skedia('start', name)
   await observer.eventually('the advice works', `${name} to catch up`, async () => {
-    // The stand-ins of the apiservers write all the time.
+    // Cause writes that the copy lacks. The stand-ins of the apiservers write all the time, so waiting is
+    // enough.
     if (observer.site.withStore) await observer.sleep(2000)
     else
       await observer
@@ -115,7 +116,7 @@ async function revertMember(observer: Observer, name: string): Promise<void> {
   await putBack(directory)
 }
 
-/** Between the copy and its return, containers restart and the pods of the round come and go. */
+/** Puts back an old copy of a node's directory, after containers have restarted and pods have changed. */
 async function revertNode(observer: Observer, name: string, reboot: () => Promise<void>): Promise<void> {
   const { machine } = observer
   const directory = `${machine.dir}/nodes/${name}`
@@ -143,7 +144,7 @@ async function fillStore(observer: Observer): Promise<Undo> {
     metadata: { generateName: 'filler-', labels: fillerLabels },
     stringData,
   } as const
-  // The first refusals pass, because they make the apiservers compact the history.
+  // Go on until four refusals in a row. The first ones do not last, as they make the apiservers compact.
   for (let [count, refusals] = [0, 0]; refusals < 4; count += 1) {
     if (count > 400) throw new LifeViolation('nothing lost', 'the quota refuses nothing')
     const refusal = await observer

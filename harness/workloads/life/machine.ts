@@ -7,7 +7,7 @@ import type { CommandReply } from './advice.ts'
 
 export type DiskTrouble = 'full-disk' | 'no-inodes' | 'read-only-disk'
 
-/** The inside of a running container. Every call rejects if it does not run. */
+/** The inside of a running container. Every call rejects if the container does not run. */
 export interface ContainerShell {
   read(path: string): Promise<string>
   /** The content survives a power cut once this resolves. */
@@ -51,12 +51,12 @@ export interface Machine {
 
   /** Runs `skedia` on the cluster. `up` detaches. */
   skedia(...args: readonly string[]): Promise<CommandReply>
-  /** By default with the administrator's present credentials. */
+  /** A client, by default with the administrator's present credentials. */
   api(identity?: TlsIdentity): ApiClient
   shell(containerId: string): ContainerShell
   /** The cluster's processes, from the kernel's table. */
   processes(): readonly ProcessEntry[]
-  /** Takes a pid as a cgroup lists it. */
+  /** Whether a process is stopped by a signal. `pid` is as a cgroup lists it. */
   isStopped(pid: number): boolean
   mountPoints(): readonly string[]
   /** The firewall rules of a node. Absent in the simulation. */

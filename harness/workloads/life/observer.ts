@@ -26,7 +26,7 @@ export class LifeViolation extends Error {
   }
 }
 
-/** Longer than the kubelet's sync period, and than the backoff of a pod that could not start. */
+/** The default deadline: longer than the kubelet's sync period, and than a failed pod's backoff. */
 const patienceMs = 150_000
 const pollMs = 100
 const notableMs = 2_000
@@ -46,7 +46,7 @@ export class Observer<M extends Machine = Machine> {
     return defined((machines.length > 1 && this.controlPlane[0]) || machines[0], 'a machine')
   }
 
-  /** A machine that lost power early in its `join` has no cluster. */
+  /** The machines that belong to the cluster. One that lost power early in its `join` does not. */
   get enrolled(): readonly M[] {
     return this.site.machines.filter((machine) => this.definitionOf(machine))
   }
@@ -71,12 +71,12 @@ export class Observer<M extends Machine = Machine> {
     return sleep(this.machine.platform.clock, delayMs)
   }
 
-  /** In the namespace `default`, if the resource has namespaces. */
+  /** A client for the resource, in the namespace `default` if the resource has namespaces. */
   all<T extends ApiObject>(resource: Resource<T>): ResourceClient<T, Persisted<T>> {
     return this.machine.api().resource(resource, resource.namespaced ? 'default' : undefined)
   }
 
-  /** An earlier attempt may have succeeded without an answer. */
+  /** Creates the object unless it exists, as an earlier attempt may have succeeded without a response. */
   async create<T extends ApiObject>(resource: Resource<T>, object: T): Promise<void> {
     await this.all(resource)
       .create(object)
@@ -123,7 +123,7 @@ export class Observer<M extends Machine = Machine> {
   }
 }
 
-/** For `eventually`. */
+/** Describes a difference as a problem for `eventually`. Undefined if the values are equal. */
 export function differs(found: unknown, wanted: unknown): string | undefined {
   const [one, other] = [found, wanted].map((value) => JSON.stringify(value)?.slice(0, 100_000))
   return one === other ? undefined : `found ${one?.slice(0, 300)} instead of ${other?.slice(0, 300)}`

@@ -1,4 +1,4 @@
-/** The oracle "the advice works": an operator who does only what Skedia prints, until `status` shows ✓. */
+/** The oracle "the advice works": a simulated administrator does only what Skedia prints, until ✓. */
 import { clusterPaths } from '../../../cluster/definition/cluster-file.ts'
 import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
 import type { FaultKind, UntimedFault } from '../../../lib/faults/fault.ts'
@@ -25,7 +25,7 @@ const remedies: Partial<Record<FaultKind, RegExp>> = {
   'full-store': /^kubectl delete …/,
 }
 
-/** A node's pressure condition outlasts its cause by five minutes. */
+/** The deadlines of a recovery. A node's pressure condition outlasts its cause by five minutes. */
 const recoveryMs = { withPods: 480_000, withoutPods: 120_000 }
 const backupPath = `${userDirectory}/newest.tar`
 
@@ -49,7 +49,7 @@ export class Operator implements Site {
     this.#ledger = ledger
   }
 
-  /** The fault lasts until the advice names it, or until `endFaults`. */
+  /** Injects a fault. It lasts until the advice names it, or until `endFaults`. */
   async suffer(machine: Machine, fault: UntimedFault): Promise<void> {
     const undo = await injectInto(this.#observer, machine, fault)
     if (undo) this.#lasting.add({ machine, kind: fault.kind, undo })
@@ -68,7 +68,8 @@ export class Operator implements Site {
         ({ platform, root, dir }) => !platform.files.exists(root + clusterPaths(dir).journal),
       )
     const tend = async () => {
-      // A ✓ must be confirmed if an operation could end meanwhile, or if it rests on heartbeats.
+      // Ask a second time if an operation could end meanwhile, or if the ✓ rests on other machines'
+      // heartbeats.
       const isFinal = observer.site.machines.length === 1 && isIdle()
       const isHealthy = (await tendOnce(this)) && isIdle() && (isFinal || (await tendOnce(this)))
       return !isHealthy && `${this.#complaint}.`
@@ -104,10 +105,11 @@ export class Operator implements Site {
       }
     }
     const outcome = await this.#claims.run(machine, args)
-    // The machine that runs the test may itself be short of CPU.
+    // Ignore a shortage of CPU, which the machine that runs the test may really have.
     const problems = outcome.status?.problems.filter(({ code }) => code !== 'cpu-shortage')
     const advice = problems?.map((problem) => this.#choose(problem)) ?? outcome.advice
-    // Refusals that redirect a recovery to another machine are the user's own choice.
+    // A refusal that redirects a recovery to another machine does not count, because the user chose to
+    // recover.
     const advisesRecovery = advice
       .flat()
       .some(({ command, why }) => command.includes('skedia recover') && !why)
@@ -122,7 +124,7 @@ export class Operator implements Site {
     return { ...outcome, advice }
   }
 
-  /** A fork comes with one sequence of commands for each history. @throws LifeViolation */
+  /** The fixes to follow. A fork has a sequence for each history, so choose one. @throws LifeViolation */
   #choose({ code, message, fixes }: Problem): Problem['fixes'] {
     if (code === 'member-link-blocked') sometimes('life: status reports a firewall')
     if (code !== 'member-forked') return fixes

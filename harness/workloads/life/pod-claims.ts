@@ -14,7 +14,7 @@ export function podStateOf(observer: Observer): PodState {
   return new Map(pids.map((pid) => [pid, observer.machine.isStopped(pid)]))
 }
 
-/** A paused kubelet may stand for a frozen machine, which has frozen its pods too. */
+/** Whether the pod has a freeze of its own. A paused kubelet may mean that its whole machine is frozen. */
 export function isFrozenAlone(observer: Observer): boolean {
   const hasFrozenNode = observer.machine
     .processes()

@@ -10,7 +10,7 @@ import { survivor, tokenPath } from './workload.ts'
 
 const oracle = 'nothing left over'
 
-/** Resolves with the check, for the time when `status` shows ✓ again. */
+/** Rotates the keys. Resolves with the check, which must run once `status` shows ✓ again. */
 export async function rotate(observer: Observer, { by, steps }: FaultEffect<'rotate'>): Promise<Undo> {
   const { machine } = observer
   const { files } = machine.platform

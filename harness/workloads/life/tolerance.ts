@@ -8,7 +8,7 @@ import type { Observer } from './observer.ts'
 import { jobOutside } from './workload.ts'
 
 const oracle = 'status is true'
-/** Many elections, even on a busy machine. */
+/** The deadline of a failover. It allows for many elections, even on a busy machine. */
 export const failoverMaxMs = 30_000
 const neededKinds = { a: 'apiserver', c: 'controller-manager', s: 'scheduler', n: 'kubelet' }
 
@@ -30,7 +30,8 @@ export async function checkTolerance(
     await signal('SIGCONT')
   }
   const machines = machinesOf(observer.cluster).filter(({ role }) => role === 'control-plane')
-  // The scheduler uses a failed node until it is NotReady, and such a pod moves only after five minutes.
+  // The Job must also avoid failed nodes. The scheduler uses one until it is NotReady, and a pod on it moves
+  // only after five minutes.
   const unready = status.processes.filter(({ kind, ready }) => kind === 'kubelet' && !ready)
   for (const lost of subsetsOf(machines, toleratesLosingMachines)) {
     sometimes('life: a machine that may be lost is frozen')
@@ -42,13 +43,13 @@ export async function checkTolerance(
       ),
     )
   }
-  // Each machine has a member, so losing that many machines has already lost that many members.
+  // Each machine has a member, so freezing the machines has already tested the loss of that many members.
   if (toleratesLosingMachines >= toleratesLosing) return
   const members = runningOf(observer).filter((name) => status.members.some((row) => row.name === name))
   for (const lost of subsetsOf(members, toleratesLosing)) await without(lost, `${lost.length} of its members`)
 }
 
-/** A Job needs one component of each kind. Of stand-ins, it can only be checked that one runs. */
+/** Checks that a Job finishes. With stand-ins, checks only that one component of each kind runs. */
 async function checkWork(observer: Observer, nodes: readonly string[]): Promise<void> {
   const job = jobOutside(`without-${Math.round(observer.machine.platform.clock.monotonicMs())}`, nodes)
   await observer.eventually(oracle, `work without ${nodes.join(' and ')}`, async () => {
@@ -68,7 +69,7 @@ function runningOf({ site }: Observer): readonly string[] {
     .flatMap(({ name, isPaused }) => (isPaused ? [] : name))
 }
 
-/** None for a size of 0. */
+/** All subsets of this size, or none for a size of 0. */
 function subsetsOf<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
   if (size <= 1) return size === 1 ? items.map((item) => [item]) : []
   return items.flatMap((item, at) => subsetsOf(items.slice(at + 1), size - 1).map((rest) => [item, ...rest]))

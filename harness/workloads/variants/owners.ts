@@ -109,7 +109,7 @@ const perIndex = (limit: number) => ({
   'spec.backoffLimit': 9,
   'spec.backoffLimitPerIndex': limit,
 })
-/** A failing script exits with 1, and a deleted pod with another code. */
+/** A policy for exit code 1. A failing script exits with 1, and a deleted pod with another code. */
 const onExit = (action: string, operator: string) => ({
   'spec.podReplacementPolicy': 'Failed',
   'spec.podFailurePolicy.rules': [

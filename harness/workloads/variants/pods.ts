@@ -87,7 +87,7 @@ export const schedulingVariants: VariantTable = {
 }
 
 const exec = (command: string) => ({ exec: { command: [command] } })
-/** A container that fails for good ends its pod. With restarts, the cluster would never be at rest. */
+/** No restarts, so that a failing container ends its pod. Otherwise the cluster would never be at rest. */
 const once = { 'pod.restartPolicy': 'Never', 'pod.containers': [running('c', 'serve')] }
 
 export const containerVariants: VariantTable = {

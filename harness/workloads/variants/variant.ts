@@ -13,7 +13,10 @@ export type Variant = JsonObject | ((object: KubeObject) => JsonObject)
 /** Alternatives, by name. */
 export type VariantGroup = Readonly<Record<string, Variant>>
 
-/** By verb. An action has at most one variant of each group. They apply in order, to all that it creates. */
+/**
+ * The groups of variants, by verb. An action has at most one variant of each group. They apply in order, to
+ * every object that the action creates.
+ */
 export type VariantTable = Readonly<Record<string, readonly VariantGroup[]>>
 
 /**
