@@ -39,7 +39,7 @@ import type { RecordedCluster, Recorder, RecorderOptions } from './recorder.ts'
 import { ReplicaVolumes } from './replica-volumes.ts'
 
 const tailMs = 1_000
-/** The pace of everything that only waits for the application. */
+/** The polling interval of everything that only waits for the application. */
 const pollMs = 500
 /** The kubelet's longest back-off, and some time for the restart. */
 const backOffMsMax = 330_000
@@ -207,7 +207,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     this.#notes.failure = undefined
     return this.#observed(() => this.#excusingBackOffs(wait)).catch((error: unknown) => {
       const message = [...(this.#pods?.unready() ?? []), errorText(error)].join('\n')
-      // `Application.test` has seen its client work, so a later TypeError comes from a strange response.
+      // A TypeError or the like is the client's mistake, except in `Application.test`. That has seen its
+      // client work, so a later such error comes from an unexpected response.
       const isTypo = this.#testedPods === undefined && isProgramError(Object(error).cause ?? error)
       const isMistake = error instanceof ClientMistake || isTypo
       if (!this.#internals?.closed.aborted) this.#notes.failure = { message, atMs: this.#nowMs(), isMistake }
@@ -261,8 +262,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   }
 
   /**
-   * Waits until a write that began after `sinceMs` has succeeded, or any operation if no write ever has. A
-   * timeout is no error, because the verdict reports it.
+   * Waits until a write that began after `sinceMs` has succeeded, or, if no write has ever succeeded, any
+   * operation. A timeout is no error, because the verdict reports it.
    */
   async #untilSuccess(sinceMs: number, hasClients: () => boolean): Promise<void> {
     const isDone = (): boolean => {
@@ -368,7 +369,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     return { pods: selected ?? all, areSelected: selected !== undefined }
   }
 
-  /** By value, the id of its write. */
+  /** The operation id of each write, by the value that it stores. */
   #writeIds(): ReadonlyMap<string, number> {
     const ids = new Map(
       this.#recorder.operations.map((one) => [`${keyOf(one)}`.slice(prefix.length), one.id]),
@@ -410,7 +411,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     this.#evidence.guard((cause) => this.#unfinished(`${cause} before the run had a result`))
   }
 
-  /** The `reason` is added only to a run that is inconclusive anyway. */
+  /** The run so far, for a run that ends early. `reason` is added only if the run is inconclusive anyway. */
   #unfinished(reason: string): Run {
     const run = this.#snapshot()
     return run.verdict.result === 'unknown' ? this.#snapshot(undefined, undefined, reason) : run
@@ -439,7 +440,10 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     }
   }
 
-  /** After a fault, the volumes would also show what the application writes when it restarts. */
+  /**
+   * Records which volumes the replicas have written to, until the first fault if possible. After a fault, the
+   * volumes would also show what the application writes when it restarts.
+   */
   #noteVolumeUses(): void {
     const [volumes, atMs] = [this.#volumes, this.#nowMs()]
     if (volumes === undefined) return
@@ -453,8 +457,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     const { result, missing } = await this.#inTime((signal) => callClient(() => perform(signal)))
     if (missing === undefined) return result
     this.#notes.hasUnawaitedWork = true
-    // With simulated pods, the function may be the application itself, which goes on working in the
-    // background.
+    // Tolerate a missing `await` with simulated pods. There, the function may be the application itself,
+    // which goes on working in the background.
     if (missing === 'await' && !this.#hasRealPods) return result
     this.#notes.mistake = `${name} returned before its request had finished; it must ${missing} the promise of that request`
     throw new ClientMistake(this.#notes.mistake)
@@ -474,7 +478,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       throw late.signal.reason
     }
     try {
-      // A client may react to the abort by returning, which is no acknowledgement.
+      // A client may react to the abort by returning. That is no acknowledgement, so check the signal
+      // afterwards.
       const result = await Promise.race([work, watch()])
       late.signal.throwIfAborted()
       return result
@@ -489,8 +494,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
 }
 
 /**
- * A value that an earlier run has left in the application would hide the loss of an equal value. The earlier
- * run may belong to another process, so each process starts at a random point.
+ * A value for a new write. An equal value that an earlier run has left in the application would hide its
+ * loss. The earlier run may belong to another process, so each process starts at a random point.
  */
 function nextValue(): string {
   lastValue ??= 1e9 + createNodePlatform({ component: 'library', logLevel: 'silent' }).random.int(1e9)
@@ -504,7 +509,7 @@ function keyOf({ request }: Operation): string | undefined {
 
 /**
  * In a history, a failed write has no effect, but a client that returns `false` may have stored its value.
- * Such a write becomes one with an unknown outcome if a read has found it.
+ * Such a write becomes one with an unknown outcome if a read has found its value.
  */
 function withoutFalseFailures(operations: readonly Operation[]): readonly Operation[] {
   const found = new Set<unknown>(
@@ -517,7 +522,7 @@ function withoutFalseFailures(operations: readonly Operation[]): readonly Operat
   )
 }
 
-/** The TypeError of calling something else would pass for an unknown outcome. */
+/** Checks `perform` early, because the TypeError of calling a non-function would be an unknown outcome. */
 function requireFunction(signature: string, perform: unknown): void {
   if (typeof perform !== 'function') throw new RangeError(`${signature} needs a function as perform`)
 }

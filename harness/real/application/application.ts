@@ -145,7 +145,7 @@ class ApplicationTest {
     await this.#run
       .untilRecovered(() => until(this.#cluster, 'ready replicas and a write', () => this.#requireWorking()))
       .then(() => this.#run.read(() => this.#agreedValues()))
-      // The run has recorded the error, and its verdict tells it.
+      // Ignore the error, which the run has recorded and its verdict reports.
       .catch(() => {})
     return this.#run.result()
   }
@@ -181,14 +181,16 @@ class ApplicationTest {
   }
 
   /**
-   * A former primary may still have the writes that it is about to discard, so one replica is not enough.
-   * If the replicas still differ at the timeout, that is recorded, and the result is what any of them has.
+   * Reads until all replicas agree. One replica is not enough, because a former primary may still have writes
+   * that it is about to discard. If the replicas still differ at the timeout, the divergence is recorded, and
+   * the result is the union of their values.
    */
   async #agreedValues(): Promise<Iterable<string>> {
     const startMs = this.#cluster.nowMs()
     let differing: Reads | undefined
     const agreement = until(this.#cluster, 'equal reads from all replicas', async () => {
-      // A read that hangs is soon repeated, and one that is only slow gets more time at each attempt.
+      // The timeout grows with each attempt. A read that hangs is soon repeated, and a slow one gets more
+      // time.
       const reads = await this.#read(readTimeoutMs + Math.round(this.#cluster.nowMs() - startMs)).catch(
         (error: unknown) => {
           differing = undefined
@@ -208,7 +210,8 @@ class ApplicationTest {
 
   async #read(timeoutMs: number): Promise<Reads> {
     const reads = new Map<string, ReadonlySet<string>>()
-    // In turn, because the reader of a queue hides its messages from the others until it returns them.
+    // Read one replica at a time, because the reader of a queue hides its messages from the others until it
+    // returns them.
     for (const replica of this.#replicas.current) {
       const found = await withDeadline(
         { clock: createNodeClock(), timeoutMs, attempted: 'the read' },

@@ -49,7 +49,7 @@ export function linearizable(subject: unknown, second?: unknown, third?: Lineari
     typeof second === 'string' ||
     ['init', 'step'].some((name) => name in Object(second))
   const model = isModel ? trusted<AnyModel>(second) : undefined
-  // `runs.every(linearizable)` passes an index and the list.
+  // `runs.every(linearizable)` passes an index and the list, which are not options.
   const options =
     typeof second === 'number'
       ? {}

@@ -29,9 +29,10 @@ export async function callClient<T>(
     hook.disable()
   }
   const hasStartedWork = running.size > 0
-  // A query builder runs its query at each call of `then`, so that is called only once.
+  // A query builder runs its query at each call of `then`, so turn it into a promise, which calls `then`
+  // once.
   const work = Promise.resolve(returned)
-  // A promise that has already settled wins against a later entry of the list.
+  // In a race, a promise that has already settled wins against a later entry, which shows whether `work` has.
   const hasFinished = (await Promise.race([work, Promise.resolve(running)])) !== running
   const result = await work
   const isHandle =
@@ -74,7 +75,8 @@ export function valuesOf(found: Iterable<string | number>): readonly string[] {
   const values = isObject && found[Symbol.iterator] ? [...found] : undefined
   if (values?.every((value) => typeof value !== 'object')) return [...new Set(values.map(String))].sort()
   const message = `a read must return a list of the stored values, as strings or numbers; found ${clipped(showValue(found), 100)}`
-  // An object that is no list may be the error response of an application that is still starting.
+  // An object that is no list is worth a retry: it may be the error response of an application that is
+  // starting.
   throw isObject && !values ? new RangeError(message) : new ClientMistake(message)
 }
 
@@ -102,8 +104,8 @@ export function isResponse(error: unknown): boolean {
 }
 
 /**
- * One line. The real error of a program is its `stderr`. An error that has a cause, as from `fetch` or
- * `waitFor`, is told by its first line and that cause.
+ * An error as one line. For a program, that is its `stderr`. For an error with a cause, as from `fetch` or
+ * `waitFor`, it is the first line and the cause.
  */
 export function errorText(error: unknown): string {
   const { cause, stderr } = Object(error)

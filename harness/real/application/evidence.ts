@@ -48,7 +48,7 @@ export class Evidence {
         if (!files.exists(`${this.#runsDir}/${stem}-${number}`)) this.#name = `${stem}-${number}`
       return { ...run, directory: writeRun(files, this.#runsDir, this.#name, run) }
     } catch (error) {
-      // The verdict matters more than its report.
+      // Only print the failure, because the verdict matters more than its report.
       printNow(`cannot save the run in ${this.#runsDir}: ${messageOf(error)}`)
       return run
     } finally {

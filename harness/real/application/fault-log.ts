@@ -49,12 +49,15 @@ export class FaultLog {
     this.misses.push(...missesOf(schedule, injections))
   }
 
-  /** A fault that is still active ends at `endMs`. */
+  /** The injected faults, with their targets and times. One that is still active ends at `endMs`. */
   strikes(endMs: number): readonly Injection[] {
     return this.#injections.map(({ injection }) => ({ ...injection, ...this.#spanOf(injection, endMs) }))
   }
 
-  /** Unless the user has selected the `replicas`, the application may also be Skedia's own API. */
+  /**
+   * The faults, with the replicas that each has touched. Unless the user has selected the `replicas`, the
+   * application may also be Skedia's own API, so a fault of the control plane counts too.
+   */
   injectedFaults(
     replicas: readonly PlacedPod[],
     areSelected: boolean,

@@ -11,10 +11,10 @@ import { type Injection, roles } from '../../../lib/faults/fault.ts'
 import { FaultRefused } from '../../../lib/faults/refusal.ts'
 
 export interface PlacedPod {
-  /** As in a schedule, such as `pod/db-0`. */
+  /** The pod as a target in a schedule, such as `pod/db-0`. */
   readonly name: string
   readonly node: string
-  /** As in a schedule, such as `pvc/default/data-db-0`. */
+  /** Its claims as targets in a schedule, such as `pvc/default/data-db-0`. */
   readonly claims: readonly string[]
 }
 

@@ -6,7 +6,7 @@ import { clipped, counted } from '../../../lib/trace/wording.ts'
 export const lineLengthMax = 500
 const parsedLengthMax = 8_000
 const linesMax = 2_000
-/** The last lines show what a pod was doing at the end, however often it had done that before. */
+/** This many last lines are always kept, even repetitions, to show what a pod was doing at the end. */
 const lastLinesKept = 100
 
 export class PodLog {
@@ -26,7 +26,7 @@ export class PodLog {
   }
 
   add(atMs: number, line: string): void {
-    // Colours and other control characters would reach the terminal of `skedia replay`.
+    // Remove colours and other control characters, which would reach the terminal of `skedia replay`.
     const text = clipped(
       line.length > lineLengthMax ? withMessageFirst(line.slice(0, parsedLengthMax)) : line,
       lineLengthMax,
@@ -35,7 +35,7 @@ export class PodLog {
     if (this.#lines.push({ atMs, text, pattern: readLine(text).pattern }) > linesMax) this.#thin()
   }
 
-  /** A flood of similar lines must not displace the one line that tells of an election. */
+  /** Drops the most repetitive lines, so that a flood does not displace the one report of an election. */
   #thin(): void {
     const counts = new Map<string, number>()
     const ranked = this.#lines.map((line, index, { length }) => {

@@ -28,7 +28,7 @@ export const podNameLabel = 'statefulset.kubernetes.io/pod-name'
 export const replicaKey = 'skedia.dev/replica'
 
 const pollMs = 500
-/** The report tells unusual lines by comparing them with those before the first fault. */
+/** How far back logs are read. The report finds unusual lines by comparison with those before the faults. */
 const earlierLogsMs = 600_000
 const killedExitCode = 137
 const requestTimeoutMs = 5_000
@@ -245,7 +245,8 @@ export class PodObserver {
     await withAnySignal([parent, request.signal], async (signal) => {
       for (const query of [...(hasRestarted ? ['previous=true'] : []), `follow=${isFollowed}`])
         await this.#read(`${path}&${query}`, tail, add, signal).catch((error: unknown) => {
-          // If an earlier request fails, the next poll continues from the last line.
+          // Report only a failure of the final read. After any other, the next poll continues from the last
+          // line.
           if (query === 'follow=false')
             this.#noteProblem(target, `The end of the log of ${target} is missing`, error)
         })

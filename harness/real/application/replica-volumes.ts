@@ -1,4 +1,7 @@
-/** Looks at the volumes of pods in the directory of a cluster that has `volumeType: 'disk'`. */
+/**
+ * Finds out which volumes an application's pods write to, and syncs their disks. It reads the nodes' files in
+ * the directory of a cluster that has `volumeType: 'disk'`.
+ */
 import { readStoredVolumes, syncVolumeDisks } from '../../../kubelet/volumes/volume-disks.ts'
 import type { Pod } from '../../../lib/api/types.ts'
 import { type Files, FilesError } from '../../../lib/platform/files.ts'
@@ -22,7 +25,9 @@ export class ReplicaVolumes {
   }
 
   /**
-   * The volumes in which the pod can keep data, and whether it has written to them since this was created.
+   * The volumes in which the pod can keep data, and whether it has written to each since this
+   * `ReplicaVolumes` was constructed. A volume that is neither a disk nor an emptyDir is not examined, and
+   * counts as written.
    */
   usesOf({ metadata, spec }: Pod): readonly VolumeUse[] {
     const { files } = this.#host
@@ -48,6 +53,7 @@ export class ReplicaVolumes {
   }
 }
 
+/** Whether the file, or anything in the directory, was modified at `sinceWallMs` or later. */
 function hasChanged(files: Files, path: string, sinceWallMs: number): boolean {
   try {
     const stat = files.stat(path)
@@ -57,7 +63,7 @@ function hasChanged(files: Files, path: string, sinceWallMs: number): boolean {
       files.list(path).some((name) => hasChanged(files, `${path}/${name}`, sinceWallMs))
     )
   } catch (error) {
-    // The application has just removed the directory, or its disk has lost power.
+    // The application has just removed the directory, or its disk has lost power. Assume a change.
     if (error instanceof FilesError) return true
     throw error
   }

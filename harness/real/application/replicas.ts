@@ -22,11 +22,11 @@ export interface DeployOptions {
   readonly selector: string
   /** Omit them for an application that you have installed yourself, for example with Helm. */
   readonly manifests?: readonly Manifest[]
-  /** Of the replicas. Default `default`. */
+  /** The namespace of the replicas. Default `default`. */
   readonly namespace?: string
   /**
-   * Prepares each new set of ready pods, for example with a table. It is repeated while it throws. With it,
-   * every test begins with new pods and claims, also if you have installed the application yourself.
+   * Prepares each new set of ready pods, for example with a table. It is repeated while it throws. With a
+   * `setup`, every test begins with new pods and claims, also if you have installed the application yourself.
    */
   readonly setup?: (replicas: readonly Replica[]) => unknown
 }
@@ -108,7 +108,8 @@ export class Replicas {
   }
 
   /**
-   * The successor of a Deployment's pod has another name. A target that is no replica is returned as it is.
+   * Maps a target that names a replica's earlier pod to its current pod, because the successor of a
+   * Deployment's pod has another name. Any other target is returned unchanged.
    */
   currentTarget(target: string): string {
     const { name } = parseTarget(target)
@@ -121,9 +122,7 @@ export class Replicas {
     await requireReady(this.#deployment, await this.#findPods())
   }
 
-  /**
-   * A test must not inherit the roles, the damage or the kubelet's back-off that an earlier test has left.
-   */
+  /** Replaces pods, so that a test inherits no roles, damage or kubelet back-off from an earlier test. */
   async renew(): Promise<void> {
     const { cluster } = this.#deployment
     const turn = turns.get(cluster) ?? new Semaphore(1)
@@ -141,7 +140,8 @@ export class Replicas {
       if (replaceable.length > 0) await this.#replace(replaceable).then(() => this.#setUp())
       return
     }
-    // One at a time, as in a rolling update, so that the application keeps what it has only in memory.
+    // Replace one pod at a time, as in a rolling update, so that the application keeps what it has only in
+    // memory.
     for (const slot of replaceable) {
       const { volumes = [], nodeName } = slot.pod.spec ?? {}
       const wouldLoseData =
@@ -189,7 +189,8 @@ export class Replicas {
       await until(cluster, `the new pods of ${selector}`, async () => {
         const found = await this.#findPods()
         for (const pod of found) await this.#admit(pod)
-        // The other replicas may be unready until their own turn.
+        // In a rolling replacement, only this pod must be ready. The others may be unready until their own
+        // turn.
         if (
           this.renewsData ||
           slots.some(({ pod }) => oldUids.includes(pod.metadata.uid) || !isPodReady(pod))
@@ -229,7 +230,7 @@ export class Replicas {
     return found
   }
 
-  /** The claims that a StatefulSet or the manifests create again. A claim template's volume has its name. */
+  /** The claims that a StatefulSet (as `<volume>-<pod>`) or the manifests would create again. */
   #ownClaimsOf({ metadata, spec }: Pod): readonly string[] {
     return (spec?.volumes ?? []).flatMap(({ name, persistentVolumeClaim: { claimName } = {} }) => {
       const isListed = this.#deployment.setup && this.#isInManifests(persistentVolumeClaims.kind, claimName)

@@ -37,7 +37,7 @@ interface Container {
 const latencyMs = 10
 const refreshMs = 200
 const deferralMs = 400
-/** Longer than the clients' interval, so that the other replicas notice each restart. */
+/** A replica's start time. It exceeds the clients' interval, so that other replicas notice each restart. */
 const bootMs = 300
 
 export function manifestsOf({ kind, replicaCount }: StoreShape, namespace: string): readonly object[] {

@@ -3,7 +3,10 @@ import type { Cluster } from '../../../cluster/library/types.ts'
 import { ClientMistake, isProgramError } from './client-results.ts'
 
 const retryMs = 250
-/** A starting application can make a correct client fail as a wrong one does, but not for long. */
+/**
+ * How long a client may keep failing with a TypeError or the like. While the application starts, a correct
+ * client can fail in that way too, but not for long.
+ */
 const patienceMs = 5_000
 
 /**
