@@ -25,7 +25,6 @@ import {
 } from '../../lib/platform/network.ts'
 import type { Counter } from '../../lib/platform/metrics.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { User } from '../authn/user.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
 import { readBody } from '../pipeline/read-body.ts'
@@ -46,6 +45,7 @@ import {
   remoteApiOf,
   serverNameOf,
 } from './remote-api.ts'
+import { ownScope, ownUser } from '../registry/scope.ts'
 
 export interface AggregatorParts extends ReadSources {
   readonly platform: Pick<Platform, 'clock' | 'log' | 'metrics' | 'network'>
@@ -64,7 +64,6 @@ export interface RemoteDiscovery {
 
 const kind = anyKind(apiServices)
 const prefix = kindPrefix(kind)
-const self: User = { name: 'system:apiserver', uid: '', groups: ['system:masters'], extra: {} }
 const pollMs = 1_000
 const recheckMs = 30_000
 const checkTimeoutMs = 5_000
@@ -337,7 +336,7 @@ export class Aggregator {
     return withDeadline(
       { clock, timeoutMs: checkTimeoutMs, attempted: `GET ${url}`, parent },
       async (signal) => {
-        const headers = proxyRequestHeaders({ accept: 'application/json' }, self, serverNameOf(api))
+        const headers = proxyRequestHeaders({ accept: 'application/json' }, ownUser, serverNameOf(api))
         const response = await client.request({ method: 'GET', url, headers, signal })
         const body = new TextDecoder().decode(await readBody(response.body))
         if (response.status !== 200) throw new Error(`bad status from ${url}: ${response.status}`)
@@ -348,16 +347,7 @@ export class Aggregator {
 
   async #report(name: string, checkResult: CheckResult): Promise<void> {
     const now = formatTime(this.#parts.platform.clock.wallMs())
-    const scope = {
-      kind,
-      namespace: '',
-      subresource: 'status',
-      user: self,
-      dryRun: false,
-      fieldManager: 'apiserver',
-      isApply: false,
-      warnings: [],
-    }
+    const scope = ownScope(kind, { subresource: 'status' })
     try {
       await updateObject(this.#parts.registry, scope, name, {
         apply: (current) => {

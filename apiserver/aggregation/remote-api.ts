@@ -6,6 +6,7 @@ import { fieldOf, isArray, isObject, type JsonObject, trusted } from '../../lib/
 import type { Named } from '../../lib/api/persisted.ts'
 import type { APIResourceList, APIService, APIServiceCondition } from '../../lib/api/types.ts'
 import type { TlsIdentity } from '../../lib/platform/network.ts'
+import { fromBase64 } from '../../lib/platform/encoding/base64.ts'
 
 /** A group version served by an extension server. */
 export interface RemoteApi {
@@ -38,16 +39,12 @@ export function remoteApiOf({ metadata, spec }: Named<APIService>): RemoteApi | 
       port: reference.port ?? portDefault,
     },
     tls: {
-      ...(caBundle === '' ? {} : { certificateAuthority: new TextDecoder().decode(bytesOf(caBundle)) }),
+      ...(caBundle === '' ? {} : { certificateAuthority: new TextDecoder().decode(fromBase64(caBundle)) }),
       ...(insecureSkipTLSVerify === true ? { isUnverified: true } : {}),
     },
     groupPriority: spec.groupPriorityMinimum ?? 0,
     versionPriority: spec.versionPriority ?? 0,
   }
-}
-
-function bytesOf(base64: string): Uint8Array {
-  return Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0))
 }
 
 /** The hostname that the serving certificate is verified against. */

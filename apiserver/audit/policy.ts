@@ -6,6 +6,7 @@ import { fieldOf, isArray, isObject } from '../../lib/api/meta/json.ts'
 import { parseYaml } from '../../lib/api/meta/yaml.ts'
 import type { User } from '../authn/user.ts'
 import type { RequestInfo } from '../pipeline/request-info.ts'
+import { urlMatches } from '../authz/rbac.ts'
 
 /** In order of increasing detail. */
 export const levels = ['None', 'Metadata', 'Request', 'RequestResponse'] as const
@@ -129,12 +130,7 @@ function matches(rule: Rule, info: RequestInfo, user: User | undefined): boolean
     return rule.resources.length === 0 || rule.resources.some((one) => matchesResource(one, info))
   }
   if (rule.nonResourceURLs.length === 0) return true
-  return !info.isResource && rule.nonResourceURLs.some((pattern) => matchesPath(pattern, info.path))
-}
-
-function matchesPath(pattern: string, path: string): boolean {
-  if (pattern === '*' || pattern === path) return true
-  return pattern.endsWith('*') && path.startsWith(pattern.slice(0, -1))
+  return !info.isResource && rule.nonResourceURLs.some((pattern) => urlMatches(pattern, info.path))
 }
 
 function matchesResource(

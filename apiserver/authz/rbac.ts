@@ -160,7 +160,7 @@ function resourceMatches(pattern: string, resource: string, subresource: string)
   return subresource !== '' && pattern === `*/${subresource}`
 }
 
-function urlMatches(pattern: string, path: string): boolean {
+export function urlMatches(pattern: string, path: string): boolean {
   if (pattern === '*' || pattern === path) return true
   return pattern.endsWith('*') && path.startsWith(pattern.slice(0, -1))
 }

@@ -25,7 +25,8 @@ import type { Parts } from '../parts.ts'
 import { levelKind, schemaKind } from '../pipeline/fairness/stored-flows.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix, type StoredKind } from '../storage/keys.ts'
-import { ensureObject, statusScope } from './writer.ts'
+import { ensureObject } from './writer.ts'
+import { ownScope } from '../registry/scope.ts'
 
 /** The resync interval when nothing changes. */
 const resyncMs = 60_000
@@ -155,7 +156,7 @@ export function withDangling(
 }
 
 async function setStatus(parts: Parts, name: string, wanted: FlowSchema): Promise<void> {
-  const scope = statusScope(schemaKind)
+  const scope = ownScope(schemaKind, { subresource: 'status' })
   try {
     await updateObject(parts.registry, scope, name, {
       apply: (current) => ({ ...current, status: wanted.status }),

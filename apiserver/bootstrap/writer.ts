@@ -5,37 +5,16 @@
 import { isAlreadyExists, isNotFound } from '../../lib/api/meta/status.ts'
 import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import type { Named } from '../../lib/api/persisted.ts'
-import type { User } from '../authn/user.ts'
 import type { Parts } from '../parts.ts'
 import { createObject } from '../registry/create.ts'
 import { deleteObject } from '../registry/deletion.ts'
-import type { WriteScope } from '../registry/scope.ts'
+import { ownScope } from '../registry/scope.ts'
 import { updateObject } from '../registry/update.ts'
-
-const self: User = { name: 'system:apiserver', uid: '', groups: ['system:masters'], extra: {} }
-
-function scopeOf(kind: Kind, namespace: string): WriteScope {
-  return {
-    kind,
-    namespace,
-    subresource: '',
-    user: self,
-    dryRun: false,
-    fieldManager: 'apiserver',
-    isApply: false,
-    warnings: [],
-  }
-}
-
-/** The scope for status updates of cluster-scoped objects. */
-export function statusScope(kind: Kind): WriteScope {
-  return { ...scopeOf(kind, ''), subresource: 'status' }
-}
 
 /** @returns false if the object already exists */
 export async function createIfMissing(parts: Parts, kind: Kind, object: KubeObject): Promise<boolean> {
   try {
-    await createObject(parts.registry, scopeOf(kind, object.metadata.namespace ?? ''), object)
+    await createObject(parts.registry, ownScope(kind, { namespace: object.metadata.namespace ?? '' }), object)
     return true
   } catch (error) {
     if (isAlreadyExists(error)) return false
@@ -51,7 +30,7 @@ export async function ensureObject(
   change: (current: KubeObject) => KubeObject,
 ): Promise<void> {
   const { name, namespace = '' } = missing.metadata
-  const scope = scopeOf(kind, namespace)
+  const scope = ownScope(kind, { namespace })
   try {
     await updateObject(parts.registry, scope, name, { apply: change, createIfMissing: () => missing })
   } catch (error) {
@@ -67,7 +46,7 @@ export async function deleteIfPresent(
   name: string,
 ): Promise<void> {
   try {
-    await deleteObject(parts.registry, scopeOf(kind, namespace), name, {
+    await deleteObject(parts.registry, ownScope(kind, { namespace }), name, {
       gracePeriodSeconds: undefined,
       propagationPolicy: undefined,
       preconditions: {},

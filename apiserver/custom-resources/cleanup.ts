@@ -11,16 +11,16 @@ import { formatTime } from '../../lib/api/meta/time.ts'
 import type { CustomResourceDefinitionCondition } from '../../lib/api/types.ts'
 import { deleteObject } from '../registry/deletion.ts'
 import type { RegistryParts } from '../registry/registry-parts.ts'
-import type { WriteScope } from '../registry/scope.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import type { CustomResourceParts } from './custom-resource-parts.ts'
+import { ownScope } from '../registry/scope.ts'
+import { anyKind } from '../../lib/api/meta/kind-definition.ts'
+import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
 
 export const cleanupFinalizer = 'customresourcecleanup.apiextensions.k8s.io'
 const batchMax = 500
-
-type ScopeOf = (subresource: string, kind?: Kind, namespace?: string) => WriteScope
 
 /** Adds the cleanup finalizer and the Terminating condition. */
 export function markForCleanup(object: KubeObject, now: string): KubeObject {
@@ -50,9 +50,8 @@ export async function removeInstances(
   parts: CustomResourceParts,
   kind: Kind,
   definition: string,
-  options: { readonly scopeOf: ScopeOf; readonly signal: AbortSignal },
+  signal: AbortSignal,
 ): Promise<void> {
-  const { scopeOf, signal } = options
   const cacher = parts.cachers.for(kind)
   await cacher.waitFor(await parts.revisions.current(), 60_000, signal)
   const watcher = cacher.watch({
@@ -70,10 +69,9 @@ export async function removeInstances(
       const items = await watcher.read(batchMax)
       if (!items) return
       for (const item of items)
-        if (item.kind === 'event' && item.type === 'ADDED')
-          await removeInstance(parts, kind, item.object, scopeOf)
+        if (item.kind === 'event' && item.type === 'ADDED') await removeInstance(parts, kind, item.object)
       if (cacher.objectCount > 0) continue
-      await release(parts.registry, definition, scopeOf)
+      await release(parts.registry, definition)
       return
     }
   } finally {
@@ -83,15 +81,10 @@ export async function removeInstances(
 }
 
 /** Skips admission: permission to delete a CRD implies permission to delete its instances. */
-async function removeInstance(
-  parts: CustomResourceParts,
-  kind: Kind,
-  stored: StoredObject,
-  scopeOf: ScopeOf,
-): Promise<void> {
+async function removeInstance(parts: CustomResourceParts, kind: Kind, stored: StoredObject): Promise<void> {
   const path = stored.key.slice(kindPrefix(kind).length)
   const slash = path.indexOf('/')
-  const scope = scopeOf('', kind, kind.namespaced ? path.slice(0, slash) : '')
+  const scope = ownScope(kind, { namespace: kind.namespaced ? path.slice(0, slash) : '' })
   const admission = { mutate: async () => undefined, validate: async () => {} }
   try {
     await deleteObject({ ...parts.registry, admission }, scope, path.slice(slash + 1), {
@@ -105,9 +98,10 @@ async function removeInstance(
 }
 
 /** Removes the cleanup finalizer. */
-export async function release(parts: RegistryParts, definition: string, scopeOf: ScopeOf): Promise<void> {
+export async function release(parts: RegistryParts, definition: string): Promise<void> {
   try {
-    await updateObject(parts, scopeOf('finalize'), definition, {
+    const scope = ownScope(anyKind(customResourceDefinitions), { subresource: 'finalize' })
+    await updateObject(parts, scope, definition, {
       apply: (current) => {
         const finalizers = (current.metadata.finalizers ?? []).filter((name) => name !== cleanupFinalizer)
         const free = { ...current, metadata: { ...current.metadata, finalizers } }

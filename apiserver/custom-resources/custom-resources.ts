@@ -18,10 +18,9 @@ import type { CustomResourceDefinition, CustomResourceDefinitionNames } from '..
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Random } from '../../lib/platform/random.ts'
-import type { User } from '../authn/user.ts'
 import { freshObjects } from '../cacher/fresh-objects.ts'
 import { pruneSeries } from '../metric-series.ts'
-import type { WriteScope } from '../registry/scope.ts'
+import { ownScope } from '../registry/scope.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
@@ -33,7 +32,6 @@ import { isServed, plannedStatus } from './names.ts'
 
 const definitions = anyKind(customResourceDefinitions)
 const prefix = kindPrefix(definitions)
-const self: User = { name: 'system:apiserver', uid: '', groups: ['system:masters'], extra: {} }
 const retryMs = 1_000
 const batchMax = 500
 
@@ -212,12 +210,17 @@ export class CustomResources {
     const plan = (current: CustomResourceDefinition) => plannedStatus(current, this.#namesInUse(current), now)
     if (plan(definition) === definition.status) return
     try {
-      const { object } = await updateObject(this.#parts.registry, scopeOf('status'), name, {
-        apply: (current) => {
-          const status = plan(asKind('CustomResourceDefinition', current))
-          return { ...current, status }
+      const { object } = await updateObject(
+        this.#parts.registry,
+        ownScope(definitions, { subresource: 'status' }),
+        name,
+        {
+          apply: (current) => {
+            const status = plan(asKind('CustomResourceDefinition', current))
+            return { ...current, status }
+          },
         },
-      })
+      )
       const revision = Number(object.metadata.resourceVersion)
       // Do not overwrite a newer update or deletion that the watch delivered in the meantime.
       if ((this.#known.get(name)?.revision ?? Infinity) < revision)
@@ -261,8 +264,8 @@ export class CustomResources {
   ): Promise<void> {
     try {
       if (this.#hasInstances(definition))
-        await removeInstances(this.#parts, storageKind(definition), name, { scopeOf, signal })
-      else await release(this.#parts.registry, name, scopeOf)
+        await removeInstances(this.#parts, storageKind(definition), name, signal)
+      else await release(this.#parts.registry, name)
     } catch (error) {
       signal.throwIfAborted()
       // Another apiserver has finished the work.
@@ -294,19 +297,6 @@ function groupOf(stored: StoredObject): string {
 
 function nameOf(stored: StoredObject): string {
   return stored.key.slice(prefix.length)
-}
-
-function scopeOf(subresource: string, kind: Kind = definitions, namespace = ''): WriteScope {
-  return {
-    kind,
-    namespace,
-    subresource,
-    user: self,
-    dryRun: false,
-    fieldManager: 'apiserver',
-    isApply: false,
-    warnings: [],
-  }
 }
 
 /** Returns the kind of the storage version. */

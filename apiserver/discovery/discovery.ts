@@ -13,13 +13,13 @@ import { type MediaRange, parseAccept } from '../pipeline/negotiation.ts'
 import {
   aggregatedResources,
   aggregatedRemote,
-  groupVersionText,
   legacyResources,
   type ServedGroup,
   type ServedVersion,
   servedGroups,
   withRemote,
 } from './groups.ts'
+import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 
 type AggregatedVersion = 'v2' | 'v2beta1'
 
@@ -151,7 +151,7 @@ export class Discovery {
     const document = this.#document(`resources ${group}/${version}`, () => ({
       kind: 'APIResourceList',
       ...(group === '' ? {} : { apiVersion: 'v1' }),
-      groupVersion: groupVersionText(group, version),
+      groupVersion: apiVersionOf({ group, version }),
       resources: legacyResources(served.kinds, (kind) => this.#storageHash(kind)),
     }))
     return jsonResponse(document, 'application/json')
@@ -183,7 +183,7 @@ function aggregatedEntry(group: string, { version, kinds, remote }: ServedVersio
 
 function groupEntry({ group, versions }: ServedGroup) {
   const entries = versions.map(({ version }) => ({
-    groupVersion: groupVersionText(group, version),
+    groupVersion: apiVersionOf({ group, version }),
     version,
   }))
   return { name: group, versions: entries, preferredVersion: entries[0] }

@@ -86,11 +86,6 @@ function versionWeight(version: string): number {
   return stability * 1_000_000 + Number(match[1]) * 1_000 + Number(match[3] ?? 0)
 }
 
-/** For example `apps/v1`, or `v1` for the core group. */
-export function groupVersionText(group: string, version: string): string {
-  return group === '' ? version : `${group}/${version}`
-}
-
 /** An APIResourceList's entries: every kind and its subresources. */
 export function legacyResources(kinds: readonly Kind[], hashOf: (kind: Kind) => string): readonly unknown[] {
   return kinds.flatMap((kind) => [

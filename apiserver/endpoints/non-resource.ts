@@ -10,6 +10,7 @@ import type { Exchange } from '../pipeline/exchange.ts'
 import { serveHealth } from './health.ts'
 import { serveOpenId } from './openid.ts'
 import { versionInfoOf } from './version.ts'
+import { metricsResponse } from '../../lib/platform/connections/http-responses.ts'
 
 export interface Documents {
   readonly discovery: Discovery
@@ -30,7 +31,7 @@ export async function serveNonResource(
   if (path === bookmarksPath)
     return json(await parts.cachers.bookmarks.request(query.get('watches')?.split(',') ?? []))
   if (path === '/metrics') return await metrics(parts)
-  if (path === '/metrics/slis') return text(await parts.health.expose())
+  if (path === '/metrics/slis') return metricsResponse(await parts.health.expose())
   if (path === '/') return json({ paths: rootPaths })
   if (path.startsWith('/apis') || path.startsWith('/openapi'))
     await Promise.all([parts.customResources.tryCatchUp(signal), parts.aggregator.load(signal)])
@@ -61,12 +62,7 @@ const rootPaths = [
 ]
 
 async function metrics(parts: Parts): Promise<HttpResponse> {
-  return text(await parts.platform.metrics.expose())
-}
-
-/** A response in the Prometheus text format. */
-function text(body: string): HttpResponse {
-  return { status: 200, headers: { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }, body }
+  return metricsResponse(await parts.platform.metrics.expose())
 }
 
 function json(value: unknown): HttpResponse {

@@ -10,10 +10,10 @@ import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
-import { apiVersionOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { coreToEventsV1, eventsV1ToCore } from './event-conversion.ts'
 import { hpaV1ToV2, hpaV2ToV1 } from './hpa-conversion.ts'
+import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 
 const encoder = new TextEncoder()
 

@@ -2,9 +2,9 @@
 import type { KubeObject } from '../../lib/api/kind.ts'
 import { withFields } from '../../lib/api/meta/json.ts'
 import { updateManagedFields } from '../../lib/api/meta/managed-fields.ts'
-import { apiVersionOf } from '../storage/keys.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import type { WriteScope } from './scope.ts'
+import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 
 /** Identifies the request's field manager. */
 export function writerOf(parts: Pick<RegistryParts, 'clock'>, scope: WriteScope) {

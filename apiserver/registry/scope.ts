@@ -37,6 +37,22 @@ export interface WriteScope {
   readonly parents?: Parents | undefined
 }
 
+export const ownUser: User = { name: 'system:apiserver', uid: '', groups: ['system:masters'], extra: {} }
+
+/** The scope of a write that the apiserver makes as its own user. */
+export function ownScope(kind: Kind, { namespace = '', subresource = '' } = {}): WriteScope {
+  return {
+    kind,
+    namespace,
+    subresource,
+    user: ownUser,
+    dryRun: false,
+    fieldManager: 'apiserver',
+    isApply: false,
+    warnings: [],
+  }
+}
+
 /** The object that was stored, or that a dry run would have stored. */
 export interface WriteOutcome {
   readonly object: KubeObject

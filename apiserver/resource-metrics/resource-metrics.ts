@@ -18,6 +18,7 @@ import { readBody } from '../pipeline/read-body.ts'
 import { collectionPrefix, type StoredKind } from '../storage/keys.ts'
 import { nodeUrl } from '../subresources/kubelet-connection.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
+import { jsonResponse } from '../../lib/platform/connections/http-responses.ts'
 
 const scrapeTimeoutMs = 5_000
 /** The kubelet's sampling interval. */
@@ -44,10 +45,11 @@ export async function serveResourceMetrics(parts: Parts, request: ResourceExchan
   if (info.verb !== 'get' && info.verb !== 'list') throw methodNotSupported(kind, info.verb)
   const items = await (kind.namespaced ? podMetrics(parts, request) : nodeMetrics(parts, request))
   const apiVersion = `${kind.group}/${kind.version}`
-  if (info.name === '') return json({ kind: `${kind.kind}List`, apiVersion, metadata: {}, items })
+  if (info.name === '')
+    return jsonResponse(200, { kind: `${kind.kind}List`, apiVersion, metadata: {}, items })
   const [found] = items
   if (found === undefined) throw notFound(kind, info.name)
-  return json(found)
+  return jsonResponse(200, found)
 }
 
 /** Returns the nodes or pods that match the request's name and selector. */
@@ -157,8 +159,4 @@ async function fetchSummaries(
     }),
   )
   return new Map(responses.flat())
-}
-
-function json(value: unknown): HttpResponse {
-  return { status: 200, headers: { 'content-type': 'application/json' }, body: JSON.stringify(value) }
 }

@@ -3,7 +3,7 @@
  * kube-apiserver's, so each server can read the other's data.
  * Source: k8s.io/apiserver registry/generic/registry (NamespaceKeyFunc, KeyRootFunc).
  */
-import type { Kind, Resource } from '../../lib/api/kind.ts'
+import type { Kind } from '../../lib/api/kind.ts'
 
 const decoder = new TextDecoder()
 
@@ -37,9 +37,4 @@ export function objectKey(
   name: string,
 ): string {
   return `${collectionPrefix(kind, namespace)}${name}`
-}
-
-/** For example `apps/v1`, or `v1` for the core group. */
-export function apiVersionOf(resource: Pick<Resource, 'group' | 'version'>): string {
-  return resource.group === '' ? resource.version : `${resource.group}/${resource.version}`
 }

@@ -20,11 +20,11 @@ import type { ByteSource, HttpResponse } from '../../lib/platform/network.ts'
 import { concatBytes } from '../../lib/platform/async/read-all.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
-import { apiVersionOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { refuseEncrypted } from '../storage/value-transformer.ts'
 import { parseIncludeObject, partialMetadata, tableOf, rowOf, type TableOptions } from '../table.ts'
 import type { EncodeContext } from './encode.ts'
+import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 
 export interface ListPayload {
   readonly objects: readonly StoredObject[]

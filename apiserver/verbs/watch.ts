@@ -29,11 +29,11 @@ import { toApiError } from '../pipeline/error-response.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, prepare } from '../registry/conversion.ts'
-import { apiVersionOf } from '../storage/keys.ts'
 import type { CurrentObjects } from '../storage/current-objects.ts'
 import { type EncodeContext, transformed } from './encode.ts'
 import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
 import { framingOf } from './watch-frames.ts'
+import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 
 /** The default timeout is random in [1800, 3600) s, to spread out reconnects. */
 const minRequestTimeoutSeconds = 1_800

@@ -19,6 +19,7 @@ import {
 import type { WebhookClientConfig } from '../../lib/api/types.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { ResolveService } from './service-address.ts'
+import { fromBase64 } from '../../lib/platform/encoding/base64.ts'
 
 const servicePortDefault = 443
 const connectTimeoutMsMax = 30_000
@@ -83,7 +84,7 @@ function statusText(status: number, text: string): string {
 
 /** Decodes a base64 `caBundle`. */
 function pemOf(bundle: string): string {
-  return new TextDecoder().decode(Uint8Array.from(atob(bundle), (char) => char.charCodeAt(0)))
+  return new TextDecoder().decode(fromBase64(bundle))
 }
 
 export class WebhookClient {

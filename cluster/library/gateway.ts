@@ -9,6 +9,7 @@ import { createCa, issueCertificate } from '../../lib/platform/node/certificates
 import { createOwnedDirectory, findAbandoned } from '../../lib/platform/node/owned-directories.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { Gateway, Send } from './backend.ts'
+import { jsonResponse } from '../../lib/platform/connections/http-responses.ts'
 
 const host = '127.0.0.1'
 /** Above the apiserver's limit, so that clients get the apiserver's error. */
@@ -89,6 +90,5 @@ function endToEnd(headers: HttpResponse['headers']): HttpResponse['headers'] {
 }
 
 function failure(error: unknown): HttpResponse {
-  const body = JSON.stringify(internalError(messageOf(error)).status)
-  return { status: 500, headers: { 'content-type': 'application/json' }, body }
+  return jsonResponse(500, internalError(messageOf(error)).status)
 }

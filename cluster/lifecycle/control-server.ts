@@ -28,8 +28,9 @@ import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { refusalOf } from '../supervisor/control-guard.ts'
 import { act, actOnAll, partition } from '../supervisor/fault-commands.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
-import { json, parseAct, parseFaults, parseGroups, readJson } from '../supervisor/control-requests.ts'
+import { parseAct, parseFaults, parseGroups, readJson } from '../supervisor/control-requests.ts'
 import { encodeChange } from '../supervisor/wire-fault.ts'
+import { jsonResponse } from '../../lib/platform/connections/http-responses.ts'
 
 interface ControlOptions {
   readonly network: Network
@@ -58,12 +59,12 @@ export async function listenControl(options: ControlOptions, port = 0): Promise<
 
 async function guarded(options: ControlOptions, request: HttpRequest): Promise<HttpResponse> {
   const refusal = refusalOf(request, options)
-  if (refusal !== undefined) return json(refusal.status, { message: refusal.message })
+  if (refusal !== undefined) return jsonResponse(refusal.status, { message: refusal.message })
   try {
     return await route(options, request).catch(rethrowRefusal)
   } catch (error) {
-    if (error instanceof CliError) return json(409, errorObject(error))
-    return json(500, {
+    if (error instanceof CliError) return jsonResponse(409, errorObject(error))
+    return jsonResponse(500, {
       v: 1,
       type: 'error',
       code: 'E_BUG',
@@ -77,44 +78,44 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
   const path = `${request.method} ${request.url}`
   switch (path) {
     case 'GET /status':
-      return json(200, await options.supervisor.status())
+      return jsonResponse(200, await options.supervisor.status())
     case 'POST /act': {
       const { action, target } = parseAct(await readJson(request))
-      return json(200, await act(options.supervisor, action, target))
+      return jsonResponse(200, await act(options.supervisor, action, target))
     }
     case 'POST /act-on-all': {
       const acts = [await readJson(request)].flat().map(parseAct)
       const targets = acts.map(({ target }) => target)
-      return json(200, await actOnAll(options.supervisor, parseAct(acts[0] ?? {}).action, targets))
+      return jsonResponse(200, await actOnAll(options.supervisor, parseAct(acts[0] ?? {}).action, targets))
     }
     case 'POST /begin': {
       const begun = await scheduledIn(options.supervisor.faults).begin(parseFaults(await readJson(request)))
       const changes = begun.map((one) => one && encodeChange(one))
-      return json(200, changes)
+      return jsonResponse(200, changes)
     }
     case 'POST /end': {
       const ended = await options.supervisor.faults.endByIds(parseIds(await readJson(request)) ?? [])
-      return json(200, ended.map(encodeChange))
+      return jsonResponse(200, ended.map(encodeChange))
     }
     case 'POST /partition':
-      return json(200, await partition(options.supervisor, parseGroups(await readJson(request))))
+      return jsonResponse(200, await partition(options.supervisor, parseGroups(await readJson(request))))
     case 'POST /impair':
-      return json(200, await options.supervisor.faults.impair(await readJson(request)))
+      return jsonResponse(200, await options.supervisor.faults.impair(await readJson(request)))
     case 'POST /clear':
     case 'POST /mend':
-      return json(200, await options.supervisor.faults.clear(parseIds(await readJson(request))))
+      return jsonResponse(200, await options.supervisor.faults.clear(parseIds(await readJson(request))))
     case 'POST /operate': {
       const { runRequest } = await import('../operations/operations.ts')
-      return json(200, await runRequest(options.managed, await readJson(request)))
+      return jsonResponse(200, await runRequest(options.managed, await readJson(request)))
     }
     case 'GET /recovery-plan':
-      return json(
+      return jsonResponse(
         200,
         await (await import('../operations/rebuild/recovery.ts')).planRecovery(options.managed),
       )
     case 'POST /stop':
       options.onStop()
-      return json(200, {})
+      return jsonResponse(200, {})
     default: {
       const { method, url } = request
       const response = await (await options.dashboard()).handle({
@@ -122,7 +123,7 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
         url,
         json: () => readJson(request),
       })
-      return response ?? json(404, { message: `unknown route ${path}` })
+      return response ?? jsonResponse(404, { message: `unknown route ${path}` })
     }
   }
 }

@@ -1,10 +1,10 @@
-/** Reads the requests of the control port and of the machine API, and writes their responses. */
+/** Reads the requests of the control port and of the machine API. */
 import { type Action, actions } from '../../lib/faults/actions.ts'
 import type { GroupNames } from '../../lib/faults/active/partition.ts'
 import { flawOf, type UntimedFault } from '../../lib/faults/fault.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { readText } from '../../lib/platform/connections/http-text.ts'
-import type { HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
+import type { HttpRequest } from '../../lib/platform/network.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 
 const requestBytesMax = 64 * 1024
@@ -47,8 +47,4 @@ export async function readJson(request: HttpRequest): Promise<unknown> {
       found: messageOf(error),
     })
   }
-}
-
-export function json(status: number, body: unknown): HttpResponse {
-  return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
 }

@@ -15,7 +15,6 @@ import {
   allContainersOf,
   initContainersOf,
   isAlive,
-  isSidecar,
   isSuperseded,
   latestRecord,
   mainContainersOf,
@@ -25,6 +24,7 @@ import {
 } from '../pods/pod-model.ts'
 import type { Pod } from '../pods/pod.ts'
 import type { ContainerKind, ContainerRecord, ResolvedUser } from '../runtime/oci-runtime.ts'
+import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
 /** How long a failed pull is shown as ErrImagePull before it is shown as a back-off. */
 export const pullErrorShownMs = 2000

@@ -19,6 +19,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { formatAddress } from '../../lib/platform/network.ts'
 import { envFileValue } from './env-file.ts'
 import type { Pod } from '../pods/pod.ts'
+import { fromBase64 } from '../../lib/platform/encoding/base64.ts'
 
 export interface EnvVariable {
   readonly name: string
@@ -122,9 +123,7 @@ function notFound(kind: string, name: string | undefined): ContainerConfigError 
 }
 
 function decodeText(base64: string): string {
-  return new TextDecoder('utf-8', { ignoreBOM: true }).decode(
-    Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0)),
-  )
+  return new TextDecoder('utf-8', { ignoreBOM: true }).decode(fromBase64(base64))
 }
 
 function valueFrom(

@@ -8,12 +8,13 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { ContainerConfigError } from '../containers/environment.ts'
 import type { DeviceCounts } from '../node/node-object.ts'
-import { initContainersOf, isSidecar } from '../pods/pod-model.ts'
+import { initContainersOf } from '../pods/pod-model.ts'
 import type { KubeletPlatform } from '../platform.ts'
 import { readState, writeDurableState } from '../state/state-files.ts'
 import type { Pod } from '../pods/pod.ts'
 import { type DevicePlugin, DevicePlugins } from './device-plugins.ts'
 import { type DeviceGrant, deviceMethods } from './messages.ts'
+import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
 interface Assignment {
   readonly podUid: string

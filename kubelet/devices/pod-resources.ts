@@ -15,11 +15,12 @@ import {
   one,
 } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import type { PodManager } from '../pods/pod-manager.ts'
-import { initContainersOf, isSidecar, mainContainersOf } from '../pods/pod-model.ts'
+import { initContainersOf, mainContainersOf } from '../pods/pod-model.ts'
 import type { Pod } from '../pods/pod.ts'
 import { method } from '../rpc/method.ts'
 import { listenRpc } from '../rpc/socket-rpc.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
+import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
 const service = 'v1.PodResourcesLister'
 const resourceDevices = { resource: text(1), ids: repeated(text(2)) }

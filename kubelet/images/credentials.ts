@@ -8,6 +8,7 @@
 import type { Secret } from '../../lib/api/types.ts'
 import type { RegistryCredentials } from './image-service.ts'
 import type { ImageReference } from './reference.ts'
+import { fromBase64 } from '../../lib/platform/encoding/base64.ts'
 
 /** Credentials that a pod may pull with. */
 export interface PullLogin {
@@ -119,7 +120,7 @@ function parse(base64: string): Readonly<Record<string, unknown>> {
 /** Empty if the text is not base64. */
 function decode(base64: string): string {
   try {
-    return new TextDecoder().decode(Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0)))
+    return new TextDecoder().decode(fromBase64(base64))
   } catch {
     return ''
   }

@@ -14,7 +14,6 @@ import type { Crypto } from '../../lib/platform/crypto.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { HttpClientResponse } from '../../lib/platform/network.ts'
 import { readAll, readAllText } from '../../lib/platform/async/read-all.ts'
-import { toBase64 } from '../streaming/base64.ts'
 import { ImageError, type RegistryCredentials } from './image-service.ts'
 import { digestOf, type LayerArchive } from './blob.ts'
 import { parseChallenges } from './challenges.ts'
@@ -24,6 +23,7 @@ import { type Descriptor, mediaTypes, parseManifest, pickPlatform } from './mani
 import { isLoopback } from './proxy-rules.ts'
 import { formatReference, type ImageReference } from './reference.ts'
 import { createRegistryClient, type RegistryClient, type RegistryClientOptions } from './registry-client.ts'
+import { toBase64 } from '../../lib/platform/encoding/base64.ts'
 
 export interface RegistryOptions extends RegistryClientOptions {
   readonly clock: Clock

@@ -3,7 +3,7 @@
  * Source: kubelet `lifecycle/predicate.go`, including its reasons (OutOfcpu, NodeAffinity, NodePorts).
  */
 import { matchesRequiredNodeAffinity } from '../../lib/api/core/node-affinity.ts'
-import { podRequests, qosClass } from '../../lib/api/core/pod-resources.ts'
+import { isSidecar, podRequests, qosClass } from '../../lib/api/core/pod-resources.ts'
 import {
   compareQuantities,
   parseQuantity,
@@ -18,7 +18,7 @@ import { isTaintTolerated } from '../../lib/api/core/taints.ts'
 import type { Node } from '../../lib/api/types.ts'
 import type { Pressure } from '../eviction/thresholds.ts'
 import { isExtendedResource } from '../node/node-object.ts'
-import { isCriticalPod, isSidecar } from './pod-model.ts'
+import { isCriticalPod } from './pod-model.ts'
 import type { Pod } from './pod.ts'
 import { forbiddenSysctl } from './sysctls.ts'
 

@@ -10,6 +10,7 @@ import type { Sandbox } from '../network/pod-network.ts'
 import type { Pod } from './pod.ts'
 import type { ContainerKind, ContainerRecord } from '../runtime/oci-runtime.ts'
 import { isStaticPod } from '../static/local-pod.ts'
+import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
 export type ContainerOperation = 'pulling' | 'starting' | 'resizing' | 'killing' | 'removing'
 
@@ -99,11 +100,6 @@ export function isCriticalPod(pod: Pod): boolean {
 
 export function deadlineMsOf({ startedAtMs, graceSeconds }: Termination): number {
   return startedAtMs + graceSeconds * 1000
-}
-
-/** A sidecar is a restartable init container (KEP-753). */
-export function isSidecar(container: Container): boolean {
-  return container.restartPolicy === 'Always'
 }
 
 /** The newest record of a container name; undefined before the first attempt. */

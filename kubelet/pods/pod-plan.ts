@@ -24,7 +24,6 @@ import {
   isAlive,
   isBusy,
   isIdle,
-  isSidecar,
   isSuperseded,
   latestRecord,
   mainContainersOf,
@@ -39,6 +38,7 @@ import type { Pod } from './pod.ts'
 import type { ContainerKind, ContainerRecord } from '../runtime/oci-runtime.ts'
 import { resizeOf } from './resize.ts'
 import { containerSpecHash } from '../containers/spec-hash.ts'
+import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
 export type PodAction =
   | { readonly kind: 'create-sandbox' }

@@ -15,7 +15,6 @@ import {
   ephemeralContainersOf,
   initContainersOf,
   isAlive,
-  isSidecar,
   latestRecord,
   mainContainersOf,
   mustRestartAll,
@@ -26,6 +25,7 @@ import {
 import { isPodDone } from './pod-plan.ts'
 import type { Pod } from './pod.ts'
 import { type ResizePending, resizeOf } from './resize.ts'
+import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
 export interface PodStatusInput {
   readonly pod: Pod

@@ -6,9 +6,9 @@
  * Source: kubelet `portforward/websocket.go`.
  */
 import type { PodConnection } from '../network/pod-network.ts'
-import { fromBase64, toBase64 } from './base64.ts'
 import { forwardingProblem, type PortForwardOptions } from './port-forward.ts'
 import type { WebSocket } from '../../lib/platform/connections/web-socket.ts'
+import { fromBase64, toBase64 } from '../../lib/platform/encoding/base64.ts'
 
 const textProtocol = 'v4.base64.channel.k8s.io'
 /** In order of preference. A client that offers no subprotocol uses the binary one. */

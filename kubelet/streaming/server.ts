@@ -29,6 +29,7 @@ import { portsOf } from './port-channels.ts'
 import { relayStream } from './relay.ts'
 import { serveAttach, serveExec } from './remote-command.ts'
 import { type Refusal, upgradeCommand, upgradeLog, upgradePortForward } from './upgrades.ts'
+import { textResponse } from '../../lib/platform/connections/http-responses.ts'
 
 export interface ServerOptions {
   readonly context: WorkerContext
@@ -65,10 +66,6 @@ export async function startServer(options: ServerOptions): Promise<Listener> {
       upgrade: (request) => server.upgrade(request),
     },
   })
-}
-
-function text(status: number, body: string): HttpResponse {
-  return { status, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: `${body}\n` }
 }
 
 function json(value: object): HttpResponse {
@@ -118,7 +115,7 @@ class KubeletServer {
       case storagePath:
         return await serveDriverCall(request, (call, signal) => this.#context.storage.call(call, signal))
       case 'healthz':
-        return text(200, 'ok')
+        return textResponse(200, 'ok')
       case 'pods':
         return podList(this.#manager.pods)
       case 'runningpods':
@@ -126,12 +123,14 @@ class KubeletServer {
       case 'configz':
         return json(configz(config))
       case 'logs':
-        return nodeLogs(platform.files, config.rootDir, rest) ?? text(404, `no such log: ${url.pathname}`)
+        return (
+          nodeLogs(platform.files, config.rootDir, rest) ?? textResponse(404, `no such log: ${url.pathname}`)
+        )
       default:
         return (
           this.#zPages(url.pathname, request.headers['accept']) ??
           (await this.#stats.serve(url.pathname)) ??
-          text(404, `no such path: ${url.pathname}`)
+          textResponse(404, `no such path: ${url.pathname}`)
         )
     }
   }
@@ -144,12 +143,12 @@ class KubeletServer {
     const path = rest.map(decodeURIComponent)
     const found = await this.#upgrade(route, { path, query: url.searchParams, request }).catch(
       (error: unknown) => {
-        if (error instanceof RuntimeError) return text(500, error.message)
+        if (error instanceof RuntimeError) return textResponse(500, error.message)
         throw error
       },
     )
-    if (found === undefined) return text(404, `${url.pathname} does not support connection upgrades`)
-    return 'message' in found ? text(found.status, found.message) : found
+    if (found === undefined) return textResponse(404, `${url.pathname} does not support connection upgrades`)
+    return 'message' in found ? textResponse(found.status, found.message) : found
   }
 
   async #upgrade(
@@ -291,13 +290,13 @@ class KubeletServer {
     if ('refusal' in found || found.record.state === 'running') return found
     const { exitCode } = found.record
     const why = exitCode === undefined ? 'it is being started' : `it ended with exit code ${exitCode}`
-    return { refusal: text(400, `container "${container}" in pod "${name}" is not running: ${why}`) }
+    return { refusal: textResponse(400, `container "${container}" in pod "${name}" is not running: ${why}`) }
   }
 
   #noContainers(pod: { readonly namespace: string; readonly name: string }): HttpResponse {
     if (this.#hostProcesses?.find(pod) === undefined)
-      return text(404, `pod "${pod.namespace}/${pod.name}" not found on this node`)
-    return text(
+      return textResponse(404, `pod "${pod.namespace}/${pod.name}" not found on this node`)
+    return textResponse(
       400,
       `pod "${pod.name}" mirrors a host process: it has no container, and a single log for all restarts. Run tools on the host; docs/guides/etcd.md shows how for etcdctl`,
     )
@@ -361,9 +360,13 @@ class KubeletServer {
     const record = isPrevious ? previous : own[0]
     if (record !== undefined) return { record }
     if (isPrevious)
-      return { refusal: text(400, `previous terminated container "${container}" in pod "${name}" not found`) }
+      return {
+        refusal: textResponse(400, `previous terminated container "${container}" in pod "${name}" not found`),
+      }
     const why = state?.waiting?.reason ?? 'ContainerCreating'
-    return { refusal: text(400, `container "${container}" in pod "${name}" is waiting to start: ${why}`) }
+    return {
+      refusal: textResponse(400, `container "${container}" in pod "${name}" is waiting to start: ${why}`),
+    }
   }
 }
 

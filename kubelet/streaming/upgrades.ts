@@ -4,7 +4,6 @@
  */
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { ByteSource, HttpRequest, HttpUpgrade } from '../../lib/platform/network.ts'
-import { toBase64 } from './base64.ts'
 import { type CommandStreams, wantedStreams } from './command-streams.ts'
 import { portChannelProtocols, portsOf, servePortChannels } from './port-channels.ts'
 import {
@@ -17,6 +16,7 @@ import { connectionTransport, SpdySession } from './spdy-session.ts'
 import { spdyCommandProtocols, SpdyStreams } from './spdy-streams.ts'
 import { acceptHeaders, WebSocket } from '../../lib/platform/connections/web-socket.ts'
 import { chooseProtocol, commandProtocols, WebSocketStreams } from './web-socket-streams.ts'
+import { toBase64 } from '../../lib/platform/encoding/base64.ts'
 
 export interface Refusal {
   readonly status: number

@@ -5,7 +5,6 @@
  * resize. In v5, 255 closes the channel given by the next byte. The base64 subprotocols use text messages:
  * the channel's digit, followed by base64.
  */
-import { fromBase64, toBase64 } from './base64.ts'
 import {
   type CommandResult,
   type CommandInput,
@@ -17,6 +16,7 @@ import {
   type WantedStreams,
 } from './command-streams.ts'
 import type { WebSocket } from '../../lib/platform/connections/web-socket.ts'
+import { fromBase64, toBase64 } from '../../lib/platform/encoding/base64.ts'
 
 const channels = { stdin: 0, stdout: 1, stderr: 2, error: 3, resize: 4, close: 255 } as const
 

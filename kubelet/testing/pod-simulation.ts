@@ -7,7 +7,6 @@ import { nextBackoff } from '../pods/backoff.ts'
 import type { Sandbox } from '../network/pod-network.ts'
 import {
   isAlive,
-  isSidecar,
   type ContainerOperation,
   type ContainerWork,
   type PodObservation,
@@ -20,6 +19,7 @@ import type { PodStatus } from '../../lib/api/types.ts'
 import type { Pod } from '../pods/pod.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
 import { nowMs as startMs, recordOf, sandboxOf } from './pod-fixtures.ts'
+import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
 export type PodEvent =
   | { readonly kind: 'finish'; readonly pick: number; readonly fails: boolean }

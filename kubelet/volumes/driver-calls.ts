@@ -12,6 +12,7 @@ import { readAllText } from '../../lib/platform/async/read-all.ts'
 import { RpcError } from '../rpc/socket-rpc.ts'
 import { unfinishedSuffix } from '../../lib/platform/host/loop-disk.ts'
 import type { StorageHost } from './storage-host.ts'
+import { jsonResponse } from '../../lib/platform/connections/http-responses.ts'
 
 const bodyBytesMax = 1 << 20
 
@@ -21,16 +22,13 @@ export type DriverCall = (call: AnyCsiCall, signal: AbortSignal) => Promise<unkn
 export async function serveDriverCall(request: HttpRequest, handle: DriverCall): Promise<HttpResponse> {
   try {
     if (request.method !== 'POST') throw badRequest('storage driver calls must use POST')
-    return json(200, await handle(parseCall(await readText(request.body)), request.signal))
+    return jsonResponse(200, await handle(parseCall(await readText(request.body)), request.signal))
   } catch (error) {
-    if (error instanceof RpcError) return json(500, driverFailure(error.codeName, error.message).status)
+    if (error instanceof RpcError)
+      return jsonResponse(500, driverFailure(error.codeName, error.message).status)
     const refusal = error instanceof ApiError ? error : internalError(messageOf(error))
-    return json(refusal.code, refusal.status)
+    return jsonResponse(refusal.code, refusal.status)
   }
-}
-
-function json(status: number, body: unknown): HttpResponse {
-  return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
 }
 
 function readText(body: ByteSource): Promise<string> {

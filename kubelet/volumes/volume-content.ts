@@ -17,6 +17,7 @@ import { type PodFacts, fieldValue, resourceValue } from '../containers/environm
 import { initContainersOf, mainContainersOf } from '../pods/pod-model.ts'
 import type { Pod } from '../pods/pod.ts'
 import type { VolumeFile } from './volume-host.ts'
+import { fromBase64 } from '../../lib/platform/encoding/base64.ts'
 
 /** A volume cannot be set up. The message goes into the FailedMount event. */
 export class VolumeError extends Error {
@@ -97,7 +98,7 @@ function configMapFiles(
   const contents = new Map<string, Uint8Array>()
   for (const [key, value] of Object.entries(object.data ?? {}))
     contents.set(key, new TextEncoder().encode(value))
-  for (const [key, value] of Object.entries(object.binaryData ?? {})) contents.set(key, decodeBase64(value))
+  for (const [key, value] of Object.entries(object.binaryData ?? {})) contents.set(key, fromBase64(value))
   return keyedFiles(contents, source.items, mode, source.optional === true, `configmap "${source.name}"`)
 }
 
@@ -108,7 +109,7 @@ function secretFiles(source: SecretProjection, mode: number, sources: VolumeSour
     throw new VolumeError(`secret "${source.name}" not found`)
   }
   const contents = new Map<string, Uint8Array>()
-  for (const [key, value] of Object.entries(object.data ?? {})) contents.set(key, decodeBase64(value))
+  for (const [key, value] of Object.entries(object.data ?? {})) contents.set(key, fromBase64(value))
   return keyedFiles(contents, source.items, mode, source.optional === true, `secret "${source.name}"`)
 }
 
@@ -162,8 +163,4 @@ function safePath(path: string): string {
     throw new VolumeError(`path "${path}" of a volume item must be relative and must not contain ".."`)
   }
   return cleanPath(path).slice(1)
-}
-
-function decodeBase64(text: string): Uint8Array {
-  return Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0))
 }

@@ -10,6 +10,7 @@ import { machineMs } from '../platform/node/clock.ts'
 import type { Timeline, TimelineEvents } from '../platform/instrumentation/timeline.ts'
 import type { Problem } from './problem.ts'
 import { readText } from '../platform/connections/http-text.ts'
+import { jsonResponse, metricsResponse, textResponse } from '../platform/connections/http-responses.ts'
 
 /** Takes the parsed request body and may return a JSON response. Throws to refuse the request. */
 export type HealthAction = (request: unknown) => unknown
@@ -64,15 +65,15 @@ async function response(metrics: Metrics, source: HealthSource, request: HttpReq
   if (request.method === 'POST') return act(metrics, source, path.slice(1), request)
   const isDetail = path === '/metrics' || path === '/status'
   if (isDetail && source.detailClients?.includes(request.remote.host) === false)
-    return text(403, `${path} is restricted to the addresses in --metrics-clients`)
+    return textResponse(403, `${path} is restricted to the addresses in --metrics-clients`)
   switch (path) {
     case '/healthz':
     case '/livez':
-      return source.probe?.(path) ?? text(200, 'ok')
+      return source.probe?.(path) ?? textResponse(200, 'ok')
     case '/readyz':
-      return source.isReady() ? text(200, 'ok') : text(503, 'not ready')
+      return source.isReady() ? textResponse(200, 'ok') : textResponse(503, 'not ready')
     case '/metrics':
-      return exposition(metrics)
+      return metrics.expose().then(metricsResponse)
     case '/status': {
       const status: HealthStatus = {
         name: source.name,
@@ -81,10 +82,10 @@ async function response(metrics: Metrics, source: HealthSource, request: HttpReq
         detail: source.detail(),
         problems: source.problems?.(),
       }
-      return { status: 200, headers: { 'content-type': 'application/json' }, body: JSON.stringify(status) }
+      return jsonResponse(200, status)
     }
     default:
-      return text(404, 'paths: /healthz /livez /readyz /metrics /status')
+      return textResponse(404, 'paths: /healthz /livez /readyz /metrics /status')
   }
 }
 
@@ -101,14 +102,14 @@ async function act(
   const [action, token] = profiler
     ? [profiler, source.profilingToken]
     : [source.actions.get(name), source.actionToken]
-  if (action === undefined || !token) return text(404, `unknown action ${name}`)
+  if (action === undefined || !token) return textResponse(404, `unknown action ${name}`)
   if (request.headers['authorization'] !== `Bearer ${token}`)
-    return text(401, 'the token is missing or wrong')
+    return textResponse(401, 'the token is missing or wrong')
   try {
     const body = await readText(request.body, actionBytesMax)
-    return text(200, JSON.stringify(await action(body === '' ? undefined : JSON.parse(body))) ?? 'ok')
+    return textResponse(200, JSON.stringify(await action(body === '' ? undefined : JSON.parse(body))) ?? 'ok')
   } catch (error) {
-    return text(400, messageOf(error))
+    return textResponse(400, messageOf(error))
   }
 }
 
@@ -124,10 +125,6 @@ function switchTimeline(timeline: Timeline, durationMs: number): TimelineEvents 
   return { marks: [], spans: [] }
 }
 
-function text(status: number, body: string): HttpResponse {
-  return { status, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: `${body}\n` }
-}
-
 /** Serves `/metrics`, and fixed texts by path. @throws NetworkError EADDRINUSE */
 export function listenMetrics(
   { network, metrics }: { readonly network: Network; readonly metrics: Metrics },
@@ -136,16 +133,8 @@ export function listenMetrics(
 ): Promise<Listener> {
   const request = async ({ url, headers }: HttpRequest): Promise<HttpResponse> => {
     const [path = ''] = url.split('?')
-    if (path === '/metrics') return await exposition(metrics)
-    return pageAt?.(path, headers['accept']) ?? text(404, 'paths: /metrics')
+    if (path === '/metrics') return metricsResponse(await metrics.expose())
+    return pageAt?.(path, headers['accept']) ?? textResponse(404, 'paths: /metrics')
   }
   return network.listenHttp({ address, tls: undefined, handler: { request } })
-}
-
-async function exposition(metrics: Metrics): Promise<HttpResponse> {
-  return {
-    status: 200,
-    headers: { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' },
-    body: await metrics.expose(),
-  }
 }

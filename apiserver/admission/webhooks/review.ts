@@ -12,6 +12,7 @@ import { ApiError } from '../../../lib/api/meta/status.ts'
 import type { Status } from '../../../lib/api/types.ts'
 import { admissionRequest } from '../matching/admission-request.ts'
 import type { Attributes } from '../plugin.ts'
+import { fromBase64 } from '../../../lib/platform/encoding/base64.ts'
 
 /** Newest first. */
 const knownVersions = ['v1', 'v1beta1']
@@ -70,7 +71,7 @@ function patchOf(response: JsonObject, { isMutating, isV1 }: Expected): readonly
   if (patchType !== undefined && patchType !== 'JSONPatch') {
     throw new Error(`webhook returned invalid response.patchType of ${JSON.stringify(patchType)}`)
   }
-  const bytes = Uint8Array.from(atob(patch), (char) => char.charCodeAt(0))
+  const bytes = fromBase64(patch)
   const operations: unknown = parseJsonText(new TextDecoder().decode(bytes))
   if (!isArray(operations))
     throw new Error('webhook returned a response.patch that is not a list of operations')

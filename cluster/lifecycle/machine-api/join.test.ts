@@ -4,7 +4,6 @@ import { createSelfSigned } from '../../../lib/platform/node/certificates.ts'
 import { CertificateStore } from '../../state/pki/certificate-store.ts'
 import { planCluster } from '../../definition/cluster-plan.ts'
 import { createClusterPlatform } from '../../host/cluster-platform.ts'
-import { json } from '../../supervisor/control-requests.ts'
 import { systemdUnit } from '../systemd-unit.ts'
 import { FakeClock, FakeFiles, fakeShell } from '../../host/testing/fakes.ts'
 import { enroll } from './join.ts'
@@ -13,6 +12,7 @@ import { createJoinToken, verifyJoinToken } from '../../machines/join-token.ts'
 import { machineShape } from '../../machines/machine-options.ts'
 import { withMachine } from '../../definition/machine-list.ts'
 import { Reports } from '../../machines/reports.ts'
+import { jsonResponse } from '../../../lib/platform/connections/http-responses.ts'
 
 const digest = (digit: number) => String(digit).repeat(64)
 const first = withMachine(
@@ -67,7 +67,7 @@ void t.test('a server whose CA does not match the pin never receives the token',
     handler: {
       request: async ({ url, headers }) => {
         requests.push(`${url} ${headers['authorization']}`)
-        return json(200, { certificate: other.certificate })
+        return jsonResponse(200, { certificate: other.certificate })
       },
     },
   })

@@ -22,7 +22,7 @@ import { nodeNameProblem } from '../../definition/node-identity.ts'
 import { ManagedCluster } from '../../operations/managed-cluster.ts'
 import { renewingIdentity } from '../../state/pki/identities.ts'
 import { readRotation } from '../../state/pki/rotation-file.ts'
-import { json, parseAct, readJson } from '../../supervisor/control-requests.ts'
+import { parseAct, readJson } from '../../supervisor/control-requests.ts'
 import { act } from '../../supervisor/fault-commands.ts'
 import { version } from '../../version.ts'
 import { type Discovery, grantFor, issueWorkerCertificates, type JoinGrant } from './join-grant.ts'
@@ -31,6 +31,7 @@ import { digestOf, hasSecret, withMachine } from '../../definition/machine-list.
 import { type HeartbeatResponse, MachineAgent } from './machine-agent.ts'
 import { isMachineAddress } from '../../machines/machine-options.ts'
 import type { MachineReport } from '../../machines/reports.ts'
+import { jsonResponse } from '../../../lib/platform/connections/http-responses.ts'
 
 const admissionTimeoutMs = 30_000
 
@@ -52,7 +53,8 @@ export async function startMachineServices(
       address,
       tls: renewingIdentity(platform, dir, 'machine-api', 'store-ca'),
       handler: {
-        request: (request) => route(managed, agent, request).then((body) => json(200, body), errorResponse),
+        request: (request) =>
+          route(managed, agent, request).then((body) => jsonResponse(200, body), errorResponse),
       },
     })
     .catch(async (cause: unknown) => {
@@ -172,5 +174,5 @@ function errorResponse(error: unknown): HttpResponse {
           found: messageOf(error),
           fixes: [{ command: 'skedia status', why: 'on that machine; then repeat the command' }],
         })
-  return json(shown.code === 'E_PERMISSION' ? 403 : 409, errorObject(shown))
+  return jsonResponse(shown.code === 'E_PERMISSION' ? 403 : 409, errorObject(shown))
 }

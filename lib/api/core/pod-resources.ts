@@ -40,7 +40,8 @@ export function maxResources(a: Resources, b: Resources): Resources {
 
 const noResources: Resources = new Map()
 
-function isSidecar(container: Container): boolean {
+/** A sidecar is a restartable init container (KEP-753). */
+export function isSidecar(container: Container): boolean {
   return container.restartPolicy === 'Always'
 }
 

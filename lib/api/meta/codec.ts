@@ -15,7 +15,7 @@ import { findDuplicateFields, isNestedDeeper, hasDuplicateFields } from './dupli
 import { decodeFields, decodePart, FieldTypeError, FloatLiteral } from './field-decoding.ts'
 import { mayContainFloat, parseJsonText, parseWith, readNumber, stringifyJson } from './json-text.ts'
 import { deepClone, isObject, trusted } from './json.ts'
-import { parseApiVersion } from './owner.ts'
+import { apiVersionOf, parseApiVersion } from './owner.ts'
 import {
   ProtobufError,
   decodeMessage,
@@ -145,15 +145,11 @@ function gvkOf(body: { readonly [field: string]: unknown }, expected: GroupVersi
   return apiVersion === '' ? { ...expected, kind } : { kind, ...parseApiVersion(apiVersion) }
 }
 
-function apiVersionText({ group, version }: GroupVersionKind): string {
-  return group === '' ? version : `${group}/${version}`
-}
-
 function checkGvk(actual: GroupVersionKind, expected: GroupVersionKind): void {
   if (expected.kind === 'DeleteOptions' && actual.kind === 'DeleteOptions') return
   if (actual.group !== expected.group || actual.version !== expected.version) {
     throw badRequest(
-      `the API version in the data (${apiVersionText(actual)}) does not match the expected API version (${apiVersionText(expected)})`,
+      `the API version in the data (${apiVersionOf(actual)}) does not match the expected API version (${apiVersionOf(expected)})`,
     )
   }
   if (actual.kind !== expected.kind)
@@ -173,14 +169,11 @@ function decodeProtobuf(bytes: Uint8Array, expected: GroupVersionKind): KubeObje
     checkGvk(actual, expected)
     const definition = definitionByGvk(actual)
     if (definition === undefined) {
-      throw unrecognized(
-        expected,
-        `no protobuf message is known for ${apiVersionText(actual)} ${actual.kind}`,
-      )
+      throw unrecognized(expected, `no protobuf message is known for ${apiVersionOf(actual)} ${actual.kind}`)
     }
     const fields = decodeMessage(envelope.raw, definition)
     return trusted<KubeObject>({
-      apiVersion: apiVersionText(actual),
+      apiVersion: apiVersionOf(actual),
       kind: actual.kind,
       ...withMetadata(fields, definition),
     })
@@ -243,7 +236,7 @@ function decodeObject(value: unknown, expected: ExpectedKind): FieldsResult {
         ? decodeUntyped(body)
         : decodeFields(body, definition, { previous: expected.previous })
     if (definition !== undefined) withMetadata(body, definition)
-    body['apiVersion'] = apiVersionText(actual)
+    body['apiVersion'] = apiVersionOf(actual)
     body['kind'] = actual.kind
     const object = trusted<KubeObject>(body)
     if (expected.schema !== undefined) return normalizeCustomResource(object, expected.schema, unknownFields)
@@ -328,7 +321,7 @@ export function decodeIntent(
   const { value, duplicates } = parseText(bytes, yamlMediaType, expected, fieldValidation !== 'Ignore')
   if (!isObject(value) || !value['apiVersion'] || !value['kind'])
     throw badRequest(
-      `an apply patch must name its type: add apiVersion: ${apiVersionText(expected)} and kind: ${expected.kind}`,
+      `an apply patch must name its type: add apiVersion: ${apiVersionOf(expected)} and kind: ${expected.kind}`,
     )
   const { object, unknownFields: found } = decodeObject(deepClone(value), expected)
   const unknownFields = [...found]

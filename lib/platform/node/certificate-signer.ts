@@ -1,6 +1,6 @@
 /** Signs certificate requests with a CA's key, using @peculiar/x509 (RFC 2986, RFC 5280). */
 import 'reflect-metadata'
-import { createPrivateKey, type KeyObject, randomBytes, webcrypto } from 'node:crypto'
+import { createPrivateKey, type KeyObject, webcrypto } from 'node:crypto'
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
@@ -14,7 +14,7 @@ import {
   X509CertificateGenerator,
 } from '@peculiar/x509'
 import type { CertificateSigner, CertificateOptions } from '../crypto.ts'
-import type { CertificateAuthority } from './certificates.ts'
+import { type CertificateAuthority, serial } from './certificates.ts'
 
 const keyUsages: Readonly<Record<string, KeyUsageFlags>> = {
   signing: KeyUsageFlags.digitalSignature,
@@ -108,11 +108,4 @@ function extensionsOf(
     ...(extended.length === 0 ? [] : [new ExtendedKeyUsageExtension([...new Set(extended)])]),
     ...request.extensions.filter((extension) => extension instanceof SubjectAlternativeNameExtension),
   ]
-}
-
-/** 127 random bits, positive. */
-function serial(): string {
-  const bytes = randomBytes(16)
-  bytes[0] = ((bytes[0] ?? 0) & 0x7f) | 0x01
-  return bytes.toString('hex')
 }

@@ -45,7 +45,7 @@ function escapeName(value: string): string {
   return value.replace(/([,+"\\<>;=#])/g, '\\$1')
 }
 
-function serial(): string {
+export function serial(): string {
   const bytes = randomBytes(16)
   bytes[0] = ((bytes[0] ?? 0) & 0x7f) | 0x01
   return bytes.toString('hex')
