@@ -30,13 +30,13 @@ export async function testApplication(cluster: Parameters<typeof deploy>[0]): Pr
   return describeRun(await app.test([{ kind: 'split', target: pod, with: [node], from: ['rest'], atMs: 0, durationMs: 1000 }], client))
 }
 
-const inTurn = <Input, Output>(...steps: [Input, Output][]): ModelOperation<Input, Output>[] =>
+const inTurn = <const Input, Output>(...steps: [Input, Output][]): ModelOperation<Input, Output>[] =>
   steps.map(([input, output], at) => ({ input, output, callMs: 2 * at, returnMs: 2 * at + 1 }))
 const strict: AssertionOptions = { onInconclusive: 'fail' }
 const limits: LinearizableOptions = { ...strict, stepsMax: 1_000_000 }
 assert.equal(linearizable(inTurn([{ type: 'read' }, 7]), models.register(7), limits), true)
 assert.equal(linearizable(inTurn([{ type: 'read' }, 0]), models.knossosRegister()), true)
-assert.equal(linearizable(inTurn([{ type: 'txn', value: [['w', 'a', 1]] }, [['w', 'a', 1]]]), models.multiRegister()), true)
+assert.equal(linearizable(inTurn([{ type: 'txn', value: [['w', 'a', 1]] }, [['w', 'a', 1] as const]]), models.multiRegister()), true)
 assert.equal(linearizable(inTurn([{ type: 'get' }, '']), models.keyValue()), true)
 assert.equal(linearizable(inTurn([{ type: 'contains', value: 1 }, false]), models.set()), true)
 assert.equal(linearizable(inTurn([{ type: 'increment' }, 3]), models.counter(2)), true)
