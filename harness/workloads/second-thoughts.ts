@@ -79,6 +79,16 @@ export const daemonSetRollouts: Readonly<Record<string, Verb>> = {
     await user.sleep(1000)
     await user.patch(daemonSets, 'paired', withImage(imageOf(2)))
   }),
+  // A healthy pod becomes available within milliseconds, so only a broken one keeps a rollout at its limit.
+  'roll-to-broken': verb({ maxUnavailable: [1, 2] }, async (user, { maxUnavailable }) => {
+    const name = `stuck-${user.serial}`
+    const updateStrategy = { rollingUpdate: { maxSurge: 0, maxUnavailable } }
+    await user.create(daemonSets, name, { spec: { ...replicated(name, undefined), updateStrategy } })
+    await user.sleep(1000)
+    await user.patch(daemonSets, name, withImage('skedia.local/missing'))
+    await user.sleep(1000)
+    await user.delete(daemonSets, name)
+  }),
   // A node then has two outdated pods that were created in the same second, and only one of them works.
   'fail-twice': verb({}, async (user) => {
     const name = 'stuck-surge'

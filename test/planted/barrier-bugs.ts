@@ -2,10 +2,11 @@
 import type { Patch } from '../../harness/sim/search/patch.ts'
 
 /** `confirm` succeeds for these controllers although their caches of these resources have not caught up. */
-function withoutBarrier(name: string, controllers: RegExp, resources: RegExp): Patch {
+function withoutBarrier(name: string, workload: string, controllers: RegExp, resources: RegExp): Patch {
   const lagging = '{ ...cache, informer: (cache.lagging ??= { current: async () => {} }) }'
   return {
     name,
+    workload,
     file: 'controllers/framework/context.ts',
     find: 'setup.watch for them`, ) return cache',
     replace: `setup.watch for them\`); return ${controllers}.test(name) && ${resources}.test(resource.resource) ? ${lagging} : cache`,
@@ -13,30 +14,37 @@ function withoutBarrier(name: string, controllers: RegExp, resources: RegExp): P
 }
 
 export const barrierBugs: readonly Patch[] = [
-  withoutBarrier('a-replicaset-trusts-its-cached-pods', /^replicaset-/, /^pods$/),
-  withoutBarrier('a-deleted-replicaset-creates-pods', /^replicaset-/, /^replicasets$/),
-  withoutBarrier('a-job-trusts-its-cached-pods', /^job-/, /^pods$/),
-  withoutBarrier('a-daemonset-trusts-its-cached-pods', /^daemonset-/, /^pods$/),
-  withoutBarrier('a-cronjob-trusts-its-cached-status', /^cronjob-/, /^cronjobs$/),
-  withoutBarrier('a-cronjob-takes-an-uncached-job-for-deleted', /^cronjob-/, /^jobs$/),
-  withoutBarrier('a-device-is-freed-because-its-pod-is-uncached', /^resourceclaim-/, /^pods$/),
-  withoutBarrier('endpoints-are-deleted-because-their-service-is-uncached', /^endpoints-/, /^services$/),
+  withoutBarrier('a-replicaset-trusts-its-cached-pods', 'replicasets', /^replicaset-/, /^pods$/),
+  withoutBarrier('a-deleted-replicaset-creates-pods', 'replicasets', /^replicaset-/, /^replicasets$/),
+  withoutBarrier('a-job-trusts-its-cached-pods', 'jobs', /^job-/, /^pods$/),
+  withoutBarrier('a-daemonset-trusts-its-cached-pods', 'daemonsets', /^daemonset-/, /^pods$/),
+  withoutBarrier('a-cronjob-trusts-its-cached-status', 'cronjobs', /^cronjob-/, /^cronjobs$/),
+  withoutBarrier('a-cronjob-takes-an-uncached-job-for-deleted', 'cronjobs', /^cronjob-/, /^jobs$/),
+  withoutBarrier('a-device-is-freed-because-its-pod-is-uncached', 'devices', /^resourceclaim-/, /^pods$/),
+  withoutBarrier(
+    'endpoints-are-deleted-because-their-service-is-uncached',
+    'endpoints',
+    /^endpoints-/,
+    /^services$/,
+  ),
   withoutBarrier(
     'a-token-is-deleted-because-its-account-is-uncached',
+    'credentials',
     /^serviceaccount-token-/,
     /^serviceaccounts$/,
   ),
   withoutBarrier(
     'a-volume-is-released-because-its-claim-is-uncached',
+    'volumes',
     /-binder-/,
     /^persistentvolumeclaims$/,
   ),
-  withoutBarrier('a-volume-is-deleted-by-its-cached-policy', /-binder-/, /^persistentvolumes$/),
-  withoutBarrier('a-claim-is-released-because-its-pod-is-uncached', /claim-protection-/, /^pods$/),
-  withoutBarrier('an-uncached-attachment-is-overlooked', /-attach-detach-/, /^volumeattachments$/),
-  withoutBarrier('a-quota-is-recounted-from-stale-caches', /^resourcequota-/, /^(?!resourcequotas)/),
-  withoutBarrier('the-pod-collector-trusts-its-cache-of-nodes', /^pod-garbage-/, /^nodes$/),
-  withoutBarrier('a-node-is-marked-by-its-cached-lease', /^node-lifecycle-/, /^leases$/),
+  withoutBarrier('a-volume-is-deleted-by-its-cached-policy', 'csi', /-binder-/, /^persistentvolumes$/),
+  withoutBarrier('a-claim-is-released-because-its-pod-is-uncached', 'volumes', /claim-protection-/, /^pods$/),
+  withoutBarrier('an-uncached-attachment-is-overlooked', 'csi', /-attach-detach-/, /^volumeattachments$/),
+  withoutBarrier('a-quota-is-recounted-from-stale-caches', 'quota', /^resourcequota-/, /^(?!resourcequotas)/),
+  withoutBarrier('the-pod-collector-trusts-its-cache-of-nodes', 'outages', /^pod-garbage-/, /^nodes$/),
+  withoutBarrier('a-node-is-marked-by-its-cached-lease', 'outages', /^node-lifecycle-/, /^leases$/),
   {
     // Both guards must go: the barrier, and the version in the deletion.
     name: 'a-job-expires-by-its-cached-ttl',
@@ -46,6 +54,7 @@ export const barrierBugs: readonly Patch[] = [
       const kept = context.memory(Object)
       if (expiryMs(job) <= context.nowMs()) kept.job ??= { ...job, metadata: { ...job.metadata, resourceVersion: undefined } }
       job = kept.job ?? job`,
+    workload: 'jobs',
   },
   {
     name: 'a-deletion-ignores-the-judged-version',

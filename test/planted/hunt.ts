@@ -28,7 +28,7 @@ export async function hunt(
   }: { readonly seconds: number; readonly shrinks: boolean; readonly base?: number },
 ): Promise<Hunt> {
   const layers = bug.layers.map((name) => ({ name, base: String(base), stride: 1 }))
-  const outcomes = await runWith(bug, { layers, cpuMs: seconds * 1000 }, shrinks)
+  const outcomes = await runWith(bug, { layers, workload: bug.workload, cpuMs: seconds * 1000 }, shrinks)
   const failed = outcomes.find(({ result }) => result === 'violated')
   if (failed?.run) {
     const items = [{ scenario: failed.run.scenario }]

@@ -62,6 +62,7 @@ export const planeBugs: readonly Patch[] = [
     file: 'controllers/statefulset/plan.ts',
     find: 'index < untouched ? current : update',
     replace: 'update',
+    workload: 'statefulsets',
   },
   {
     name: 'a-statefulset-deletes-by-force',
@@ -74,6 +75,7 @@ export const planeBugs: readonly Patch[] = [
     file: 'controllers/daemonset/plan.ts',
     find: '!pod || !isAvailable(observed, pod)) missing',
     replace: '!pod) missing',
+    workload: 'daemonsets',
   },
   {
     name: 'a-controller-reacts-to-its-own-write-forever',
@@ -92,6 +94,7 @@ export const planeBugs: readonly Patch[] = [
     file: 'controllers/garbage-collector/controller.ts',
     find: 'collector.absent.has(scoped) ?',
     replace: 'collector.graph.get(scoped.uid)?.isVirtual !== false ?',
+    workload: 'ownership',
   },
   {
     name: 'the-collector-orphans-only-cached-dependents',
@@ -110,11 +113,13 @@ export const planeBugs: readonly Patch[] = [
     file: 'controllers/deployment/plan.ts',
     find: ' || areOldPodsRunning(draft)',
     replace: '',
+    workload: 'deployments',
   },
   {
     name: 'a-rollout-counts-pods-that-it-has-given-up',
     file: 'controllers/deployment/rolling.ts',
     find: 'Math.min(availableOf(set), sizeOf(set))',
     replace: 'availableOf(set)',
+    workload: 'deployments',
   },
 ]

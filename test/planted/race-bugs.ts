@@ -8,12 +8,14 @@ export const raceBugs: readonly Patch[] = [
     file: 'controllers/framework/adoption.ts',
     find: ' && !(await canAdopt(context, options))',
     replace: ' && false',
+    workload: 'replicasets',
   },
   {
     name: 'an-adoption-takes-a-successor-for-the-owner',
     file: 'controllers/framework/adoption.ts',
     find: 'live?.metadata.uid === metadata.uid',
     replace: 'live !== undefined',
+    workload: 'replicasets',
   },
   {
     name: 'the-term-is-checked-before-the-transaction',
@@ -26,6 +28,7 @@ export const raceBugs: readonly Patch[] = [
     file: 'kubelet/network/policy-gate.ts',
     find: 'await informer.current(this.#signal)',
     replace: 'informer.orEmpty',
+    workload: 'network-policies',
   },
   {
     name: 'a-new-leader-trusts-its-warm-caches',
@@ -38,5 +41,6 @@ export const raceBugs: readonly Patch[] = [
     file: 'kubelet/pods/status-manager.ts',
     find: 'if (current.metadata.uid !== uid)',
     replace: 'if (false)',
+    workload: 'containers',
   },
 ]

@@ -12,6 +12,8 @@ export type Item =
 export interface Search {
   /** Each layer runs the seeds `base`, `base + stride` and so on. */
   readonly layers: readonly { readonly name: string; readonly base: string; readonly stride: number }[]
+  /** Replaces the workloads that the seeds would choose; see `Layer.scenarioOf`. */
+  readonly workload?: string | undefined
   /** Both count from the start of the process. No seed starts after either has passed. */
   readonly wallMs?: number
   readonly cpuMs?: number

@@ -7,7 +7,7 @@ import { layerNamed } from '../layers/catalog.ts'
 /** One item in this many repeats an earlier seed of its layer, aimed at a counter that the seed missed. */
 const aimEvery = 3
 
-export function broadSearch({ layers }: Search, aims: Aims): Strategy {
+export function broadSearch({ layers, workload }: Search, aims: Aims): Strategy {
   const turns = layers.map(({ name, base, stride }) => ({
     name,
     stride,
@@ -24,7 +24,8 @@ export function broadSearch({ layers }: Search, aims: Aims): Strategy {
       if (scenario) return { scenario }
       const seed = String(turn.seed)
       turn.seed += BigInt(turn.stride)
-      return { layer: turn.name, seed }
+      if (workload === undefined) return { layer: turn.name, seed }
+      return { scenario: (await layerNamed(turn.name).load()).scenarioOf(BigInt(seed), workload) }
     },
     learn: (_layer, { scope }, cpuMs) => {
       current().used += (cpuMs + 1) / layerNamed(scope).share

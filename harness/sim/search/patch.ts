@@ -13,6 +13,8 @@ export interface Patch {
   readonly find: string
   /** Not type-checked. */
   readonly replace: string
+  /** The workload of the layer `controllers` that runs the patched code, if most others do not. */
+  readonly workload?: string
 }
 
 export interface Bug extends Patch {
