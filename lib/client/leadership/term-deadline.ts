@@ -23,7 +23,7 @@ export interface TermDeadlineConfig extends LeaderElectionTimings {
 export class TermDeadline {
   readonly #expiry = new AbortController()
   /** Aborts when the term must end. */
-  readonly signal = this.#expiry.signal
+  readonly signal: AbortSignal = this.#expiry.signal
   readonly #clock: Clock
   readonly #config: TermDeadlineConfig
   #expiresMs = Number.NEGATIVE_INFINITY
