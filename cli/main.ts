@@ -122,7 +122,7 @@ function report(shell: Shell, error: unknown): number {
     isJson ? fix : { ...fix, command: withProgram(fix.command, shell.program) },
   )
   const shown = new CliError({ code, message, found, exitCode, fixes: pasteable })
-  // The code names the failed work, such as E_BACKUP, and a caller may be able to free space for it.
+  // The error's code names only the failed work, such as E_BACKUP, so a full disk gets a field of its own.
   const cause = isDiskFull(error) && { isDiskFull: true }
   if (isJson) shell.stdout.write(`${JSON.stringify({ ...errorObject(shown), ...cause })}\n`)
   else shell.stderr.write(formatError(shown))
@@ -131,7 +131,7 @@ function report(shell: Shell, error: unknown): number {
     if (copy)
       createNodeFiles().write(copy, `skedia ${shell.args[0]}: ${formatError(shown)}`, { append: true })
   } catch {
-    // There is no terminal.
+    // The copy's path is usually a terminal, which this process may not have.
   }
   return shown.exitCode
 }

@@ -67,7 +67,7 @@ function removeUnused(platform: Platform, shell: Shell, flags: DownFlags): boole
   return removed.length > 0
 }
 
-/** Goes on after a cluster that fails. @throws CliError that names them all, with the code of the first */
+/** Stops each cluster, even after a failure. @throws CliError that lists the failures, with the first code */
 async function stopEach(
   targets: readonly FoundCluster[],
   stop: (found: FoundCluster) => Promise<void>,

@@ -108,7 +108,7 @@ async function reportLoaded(shell: Shell, flags: ImageFlags, names: readonly str
   return exitCodes.ok
 }
 
-/** Without `names`, it prunes. */
+/** Removes the named images. Without `names`, it prunes the unused ones. */
 async function runRemove(
   shell: Shell,
   flags: ImageFlags,

@@ -39,7 +39,7 @@ import {
 } from './profile-session.ts'
 
 const hottestCount = 10
-/** A process that serves fewer requests in a second spends its time on something else. */
+/** Below this many requests a second, the costs of an idle process are not divided by its requests. */
 const requestRateMin = 10
 const progressIntervalMs = 2_000
 
@@ -147,7 +147,7 @@ function leaderOf({ processes }: ClusterStatus, { kind }: ProcessSpec): string |
   return processes.find((row) => row.kind === kind && row.leading)?.name
 }
 
-/** The term reveals a member that has lost its leadership and won it back. */
+/** Includes the term, which reveals a member that has lost its leadership and won it back. */
 function roleOf(status: ClusterStatus, spec: ProcessSpec): string {
   const member = status.members.find(({ name }) => name === spec.name)
   if (member) return member.term === null ? member.role : `${member.role} in term ${member.term}`

@@ -69,7 +69,7 @@ async function runReplay(shell: Shell, path: string, flags: ReplayFlags): Promis
   } catch (cause) {
     if (!(cause instanceof RunDirectoryError)) throw cause
     const history = historyPathOf(files, path)
-    // A run of Skedia has a history.edn too.
+    // Skedia's own runs have a history.edn too, so only one without operations.jsonl is another program's.
     const isForeignRun = history !== path && !files.exists(history.replace(/[^/]*$/, 'operations.jsonl'))
     const isFile = isForeignRun || (codeOf(cause.cause) === 'ENOTDIR' && files.exists(path))
     const fixes = isFile

@@ -315,7 +315,7 @@ async function runInForeground(
   if (form !== 'json') write('\nstopping pods and processes (press Ctrl-C again to kill them)\n')
   const startMs = platform.clock.monotonicMs()
   await running.stop()
-  // That command may be `down --purge`, and says itself what becomes of the data.
+  // The other command may be `down --purge`, so this message does not promise that the data is kept.
   const fate = started.isStoppedFromOutside ? 'as another command asked' : `all data kept in ${dir}`
   const stopMs = Math.round(platform.clock.monotonicMs() - startMs)
   write(
@@ -345,13 +345,13 @@ async function narratorOf(
   )
 }
 
-/** A watchdog waits here until it is needed. Undefined if it never is. */
+/** The function that starts the cluster. A watchdog waits here, and gets undefined if it is never needed. */
 async function starterOf(
   { takeOver, watchdog }: UpFlags,
   own: Parameters<typeof awaitSupervisorExit>[0],
 ): Promise<typeof bringUp | undefined> {
   if (!takeOver && !watchdog) return bringUp
-  // Now, because the installed files may have changed by the time that the supervisor dies.
+  // Import before waiting, because the installed files may have changed by the time that the supervisor dies.
   const successor = await import('../../cluster/lifecycle/take-over.ts')
   if (takeOver) return successor.takeOver
   const predecessor = await awaitSupervisorExit(own)

@@ -46,7 +46,7 @@ export const clusterWideKeys = [
 const controlPlaneKey = /^(backup|etcd|schedulerConfig|tlsSan)/
 
 /**
- * Returns the flags of `up` in `shell.args`, with those of the file below them.
+ * Returns the flags of `up`. Those in `shell.args` override those of the configuration file.
  * @param joiningRole set by `skedia join`
  * @throws CliError
  */
@@ -122,7 +122,7 @@ function merge<Flags extends OptionValues>(
     .opts<Flags>()
 }
 
-/** `up` reports a damaged file. */
+/** Undefined if `dir` has no cluster. A damaged file gives an empty object, and `up` reports it later. */
 function clusterAt({ files }: Platform, dir: string): Partial<ClusterFile> | undefined {
   const path = clusterPaths(dir).clusterFile
   try {
@@ -153,7 +153,7 @@ async function nodesOf(
   }
   for (const { address: own = '', ...identity } of entries)
     if (address === undefined ? await isLocalAddress(platform, own) : address === own)
-      // Only a new address is advertised, because that also issues join tokens.
+      // Advertise the address only if it is new, because `--advertise-address` also issues join tokens.
       return {
         nodeIdentities: [identity],
         ...(own === existing?.machine?.address ? {} : { advertiseAddress: own }),

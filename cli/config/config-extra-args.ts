@@ -31,7 +31,7 @@ const components: Readonly<Record<string, readonly [ProcessKind, () => Promise<E
   proxy: ['proxy', () => import('../../addons/proxy/main.ts')],
 }
 
-/** `skedia up` passes these too, but works with other values. */
+/** Flags that `skedia up` passes to a component, and that the user may override. */
 const replaceable = [
   '--max-pods',
   '--eviction-hard',
@@ -39,7 +39,7 @@ const replaceable = [
   '--proxy-mode',
   '--enable-bootstrap-token-auth',
 ]
-/** `skedia up` does not always pass these, but cannot work with them either. */
+/** Flags that the user may not set, in addition to those that `skedia up` always passes. */
 const reserved = [
   '--config',
   '--leader-elect',

@@ -9,7 +9,7 @@ import { isMachineAddress } from '../../cluster/machines/machine-options.ts'
 import { ConfigError, mappingAt, textAt } from './config-values.ts'
 
 export interface NodeEntry extends NodeIdentity {
-  /** That of its machine, in a cluster of several. */
+  /** The address of the node's machine, in a cluster of several machines. */
   readonly address?: string | undefined
 }
 

@@ -56,7 +56,7 @@ export function argumentsFor(at: string, option: Option, value: unknown, base: P
   }
   const takesList = option.flags.includes('…')
   const isRepeatable = option.description.includes('repeatable')
-  // All of its entries may be commented out.
+  // YAML reads a list as null if all of its entries are commented out.
   if (value === null && (takesList || isRepeatable)) return []
   if (!isArray(value) && !isObject(value)) return [`${flag}=${scalarAt(at, option, value, base)}`]
   if (isObject(value) ? !option.flags.includes('=') : !takesList && !isRepeatable)

@@ -99,7 +99,8 @@ export function faults(options: FaultsOptions = {}): fc.Arbitrary<Schedule> {
 }
 
 /**
- * Some generated faults miss by chance, for example when there is no leader. Such a miss gives no warning.
+ * The faults that `faults()` has generated. They cause no warning if they hit nothing, because that can
+ * happen by chance, for example when there is no leader.
  */
 const generated = new WeakSet<Fault>()
 

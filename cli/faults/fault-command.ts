@@ -105,7 +105,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
     const isFatal = endsQuorum(before, reach.processes)
     let all: readonly Acted[] = []
     const inject = async (): Promise<FaultResult> => {
-      // The store's leader may change while the measurement starts.
+      // The store's leader may change while the measurement starts, so the supervisor resolves that role.
       const targets = run.targets.join() === 'leader' && !isPowerLoss(action) ? run.targets : names
       all = flags.from
         ? [await control.partition(groups)]
@@ -181,7 +181,7 @@ async function actOnAll(
     : await control
         .actOnAll(action, targets)
         .catch((error: unknown) => (codeOf(error) === 'E_OPERATION' ? separately() : Promise.reject(error)))
-  // Two targets can be on one machine.
+  // Two targets can be on one machine, which must not be reported as both changed and unchanged.
   return all.filter((one) => one.changed || !all.some(({ name, changed }) => changed && name === one.name))
 }
 
@@ -204,7 +204,7 @@ function reachOf(cluster: ClusterFile, { action, flags }: FaultRun, names: reado
       flags.from ? parseTarget(name, layout) : targetOf(layout, kind, name),
     )
     const processes = [...new Set(targets.flatMap((target) => processesOf(layout, target)))]
-    // Whether a partition stops any other work depends on where the API is.
+    // Measure only the store. Whether a partition stops any other work depends on where the API is.
     if (flags.from) return { processes: processes.filter(isMember), nodes: [] }
     const lost = kind === 'isolate' ? targets.map(widened) : targets
     return { processes, nodes: [...new Set(lost.flatMap((one) => ('node' in one ? one.node : [])))] }
@@ -265,7 +265,7 @@ async function measure(
     fixes: [{ command: 'skedia status' }],
     exitCode: exitCodes.interrupted,
   })
-  // The probe deletes its namespace first.
+  // A signal aborts the measurement instead of ending the process, so the probe can delete its namespace.
   const undos = (['SIGINT', 'SIGTERM'] as const).map((signal) =>
     shell.onSignal(signal, () => interrupt.abort(interrupted)),
   )
@@ -284,7 +284,10 @@ async function measure(
   })
 }
 
-/** The work that another process can take over. A probe needs the API, and controllers to delete it. */
+/**
+ * The work to measure: what the fault hits and another process can take over. There is none unless an
+ * apiserver and a controller-manager survive, which the probe needs to work and to delete its namespace.
+ */
 function workOf({ processes }: ClusterStatus, reach: Reach) {
   const working = processes.filter(({ ready }) => ready)
   const rowsOf = (kind: string, isHit: boolean) =>
@@ -303,7 +306,7 @@ function workOf({ processes }: ClusterStatus, reach: Reach) {
   }
 }
 
-/** A majority that runs without a leader is about to elect one, and a deposed replica to notice that. */
+/** Reads the status once the store has a leader, and each targeted role has exactly one, or at a deadline. */
 async function statusAfterElection(
   clock: Clock,
   control: ControlClient,

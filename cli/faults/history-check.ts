@@ -35,7 +35,7 @@ export interface HistoryFlags {
   readonly json?: boolean
 }
 
-/** A workload shows itself in its first records. */
+/** This many records from the start of a file are enough to recognize its workload. */
 const sampleMax = 1000
 /** From this many operations on, the file's text is worth freeing before the check. */
 const largeHistoryMin = 200_000

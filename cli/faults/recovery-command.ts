@@ -119,7 +119,7 @@ async function recover(
   }
 }
 
-/** The processes that should now become ready. Those of a machine cannot while it has another fault. */
+/** The processes that should now become ready. Those that still have another fault are left out. */
 function awaitedOf(cluster: ClusterFile, { name, kind }: Acted, status: ClusterStatus): readonly string[] {
   const { faults = [], members, processes } = status
   const layout = wholeLayoutOf(cluster)
@@ -137,7 +137,7 @@ function awaitedOf(cluster: ClusterFile, { name, kind }: Acted, status: ClusterS
   ).filter((one) => running.includes(one) && (hasMajority || status.quorum || isMember(one)))
 }
 
-/** Waiting for such a process would only time out. @throws CliError */
+/** Refuses to wait for a process that has another fault, which would only time out. @throws CliError */
 function requireNoOtherFault(status: ClusterStatus, action: Action, name: string, flag: string): void {
   const replica = replicasOf(status).find((one) => one.name === name)
   const remedy = replica && remedyOf(replica)
@@ -161,7 +161,7 @@ function serves(status: ClusterStatus, name: string): boolean {
   return status.processes.some((row) => row.name === name && row.ready)
 }
 
-/** It will never serve with its directory. */
+/** Whether the member can never serve again with its present directory. */
 function isHopeless({ members }: ClusterStatus, name: string): boolean {
   return members.some(
     (row) => row.name === name && (row.role === 'forked' || (row.dataLost && row.restarts > 0)),
