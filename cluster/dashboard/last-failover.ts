@@ -53,7 +53,7 @@ function ofStore({ failover, elections }: Frame): Headline | undefined {
   }
 }
 
-/** The loss of a machine moves its Leases later than the store's leadership. */
+/** Extends the store's failover to a Lease's takeover, which ends later when a whole machine is lost. */
 function withTakeover(store: Headline | undefined, takeover: Failover | undefined): Headline | undefined {
   if (takeover === undefined) return store
   const own = ofElection(takeover, `${takeover.to} held the Lease ${takeover.subject}`)

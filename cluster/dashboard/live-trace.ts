@@ -4,7 +4,7 @@ import type { Trace } from '../../lib/trace/trace.ts'
 import { shortNameOf } from './phrases.ts'
 import type { Frame } from './protocol.ts'
 
-/** The test writes become operations. A member that records nothing, such as etcd's, gets its polls. */
+/** The test writes become operations. For a member that records nothing, as in etcd, polls become events. */
 export function liveTrace(recorded: Trace, frames: readonly Frame[]): Trace {
   const recording = new Set(recorded.events.flatMap(({ type, process }) => (type === 'raft' ? process : [])))
   const samples = frames.flatMap(({ atMs, members }, at) =>

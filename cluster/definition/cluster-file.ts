@@ -64,7 +64,7 @@ export interface RuntimeChoice {
   readonly reason?: string
   /** Commands that would make runc available. */
   readonly fixes?: readonly string[]
-  /** The nodes run in a user namespace; see `rootless/`. */
+  /** The nodes run in a user namespace; see `cluster/network/rootless/`. */
   readonly rootless?: true
 }
 

@@ -113,7 +113,7 @@ export function bridgeAddressOf(index: number, machineNumber = 1): string {
   return `10.${64 + index}.${machineNumber === 1 ? 0 : 1}.${machineNumber}`
 }
 
-/** The addresses under which a host publishes its apiservers after the first. The nodes' begin at 11. */
+/** The addresses under which a host publishes its apiservers after the first. Node addresses begin at .11. */
 export function apiserverAliasesOf(
   index: number,
   count = apiserversMax,
@@ -237,8 +237,8 @@ function planNode(
 type PortAllocator = (process: string, purpose?: string) => number
 
 /**
- * A process keeps its previous port, so that others can be added and removed while it runs. On new local
- * machines it gets the port that it has in the default cluster, which scripts may know.
+ * The processes whose ports the new plan keeps, so that others can be added and removed while these run. New
+ * local machines keep the ports of the default cluster, which scripts may know.
  */
 function earlierProcesses(options: PlanOptions, network: ClusterNetwork | undefined): readonly ProcessSpec[] {
   const { previous, basePort, shape } = options

@@ -87,8 +87,8 @@ export function hasSecret(
 }
 
 /**
- * Announces a stage or the end, unless another machine has moved on. New secrets are accepted a stage before
- * any machine uses its own.
+ * Moves a rotation to its next stage or its end, unless another machine has already moved it on from `from`.
+ * A machine's new secret is accepted one stage before the machine begins to use it.
  */
 export function withRotation(
   registry: Registry,

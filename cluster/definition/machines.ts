@@ -37,7 +37,7 @@ export function machineWith(machines: readonly Machine[], process: string): Mach
   return machines.find(({ processes }) => processes.includes(process))
 }
 
-/** The layout has only local machines. A supervisor cannot take down the joined machine that it runs on. */
+/** Omits joined machines, because a supervisor cannot take down the machine that it runs on. */
 export function layoutOf(cluster: ClusterFile): Layout {
   return {
     processes: [...cluster.processes.map(({ name }) => name), 'supervisor'],

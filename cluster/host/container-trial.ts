@@ -152,8 +152,8 @@ function programSteps({ env, uid }: Shell, { files }: NamespacePlatform, dir: st
         name=skedia-trial-\${scratch##*.}`,
       fix: localDiskFix,
     },
-    // Some file systems have no owners, links or FIFOs. A probe that fails even on a tmpfs has a broken
-    // program.
+    // Some file systems have no owners, links or FIFOs, so the probes run on a tmpfs. If one fails even
+    // there, its program is broken.
     {
       reason: 'cannot mount a tmpfs',
       script: 'mount -n -t tmpfs trial "$scratch"; cd "$scratch"; echo >file',

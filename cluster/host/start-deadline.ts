@@ -8,7 +8,7 @@ interface DeadlinePlatform {
   readonly processes: Pick<Processes, 'find'>
 }
 
-/** Ends the wait for a process that never stops computing. */
+/** At most this much busy time is excused, so the wait for a process that never stops computing ends. */
 const busyMaxMs = 300_000
 
 /**

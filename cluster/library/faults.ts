@@ -46,7 +46,8 @@ export function createFaults(
       const before = await open().status()
       const sides = await Promise.all(groups.map((group) => resolve('partition', [group].flat(), before)))
       const named = sides.flat()
-      // Among real processes, the members that a partition of members omits have always formed a group.
+      // For compatibility, with real processes the members that a partition of members omits form one more
+      // group.
       const hasRest = settings.isolation === 'process' && sides.length > 1 && named.every(isMember)
       await open().partition(hasRest ? [...sides, ['rest']] : sides)
     },

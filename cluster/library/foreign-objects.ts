@@ -5,9 +5,9 @@ import type { ApiObject } from '../../lib/client/index.ts'
 /** Only the models of these kinds have renamed fields. */
 const kinds =
   /^(v1 LimitRange|(networking|resource|apiextensions)\.k8s\.io\/\w+ (NetworkPolicy|ResourceSlice|CustomResourceDefinition))$/
-/** Their keys are names that the user chose. */
+/** Fields whose keys are names that the user chose, and are not renamed. */
 const maps = /^(properties|patternProperties|definitions|dependencies|attributes|capacity)$/
-/** Their values are the user's data. */
+/** Fields whose values are the user's data, in which nothing is renamed. */
 const data = /^(metadata|default|enum|example|\w+Selector)$/
 
 export function toApiFields<T extends ApiObject>(object: T): T {

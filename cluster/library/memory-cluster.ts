@@ -216,7 +216,7 @@ export class MemoryCluster {
     }
   }
 
-  /** The test's host takes the place of the supervisor, but it also dials the members. */
+  /** The test's host has the supervisor's links. Unlike the supervisor, that host also dials the members. */
   #setLinks({
     cutLinks,
     isolated,

@@ -44,7 +44,7 @@ export interface Step {
 export interface BringUpOptions extends PreflightOptions, Omit<ServicesOptions, 'platform'> {
   /** For each wait. */
   readonly timeoutMs: number
-  /** The wait for Ready may then take longer on a slow machine. */
+  /** On a slow machine, the wait for Ready may exceed `timeoutMs`. */
   readonly canExtendTimeout?: boolean
   /** For each step of an upgrade. Default: a limit that suits the step. */
   readonly stepTimeoutMs?: number | undefined
@@ -114,7 +114,7 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
           ensureAddons(api, cluster, { isStarting: true }),
         ).then(
           () => true,
-          // `status` reports a refusal.
+          // A final refusal must not hold up the start. `status` reports it as a problem.
           (error: unknown) => error instanceof AddonRefused && error.isFinal,
         ),
       onStage: (name, detail) => steps.done(name, detail),
@@ -202,7 +202,8 @@ async function startProcesses(
     await (await import('../operations/rebuild/restore.ts')).readdressNodes(managed)
     platform.files.remove(paths.restoredNodes)
   }
-  // A member cannot start before the store has added it. Once it has data, a quorum may need it.
+  // A joining member cannot start before the store has added it. If it has data, the store has done so, and
+  // the quorum may need it.
   const joining = managed.cluster.membership?.joining
   const canStart = (name: string) => name !== joining || hasMemberData(platform, managed.dir, name)
   const gathersLeaders = isNew && managed.cluster.shape.hasMachines

@@ -106,7 +106,7 @@ export function startMaintenance(managed: ManagedCluster): void {
     asAdmin(platform, managed, managed.signal, async (request) => {
       await ensureNodeRoles(request, managed.cluster, managed.supervisor.log)
       await ensureAddons(request, managed.cluster).catch((error: unknown) => {
-        // An unavailable API has its own problem.
+        // Report only a final refusal. `status` already reports an API that is unavailable.
         if (error instanceof AddonRefused && error.isFinal) throw error
       })
     }),
@@ -147,7 +147,7 @@ function interruptionOf({ journal }: ManagedCluster): readonly Problem[] {
   )
 }
 
-/** A worker has nothing to do between its stages. */
+/** The rotation in which this machine has work left. A worker has none between two stages. */
 function unfinishedRotationOf({ platform, dir, cluster }: ManagedCluster): RotationGoal | undefined {
   const [announced, own] = [cluster.registry?.rotation, readRotation(platform.files, dir)]
   if (isWorker(cluster)) return announced && !hasFinished(own, announced) ? announced : undefined

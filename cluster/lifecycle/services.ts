@@ -12,8 +12,8 @@ import { type ControlPort, type ControlPortOptions, openControlPort } from './co
 import { openMetricsRelay } from '../supervisor/metrics-relay.ts'
 
 /**
- * Kubelets would restart the containers, and controllers would take the nodes for lost. Pods may need the
- * other processes until they have ended: for DNS, the API and the published ports.
+ * These stop first, or kubelets would restart the containers and controllers would take the nodes for lost.
+ * The other processes stop after the pods, which need them for DNS, the API and the published ports.
  */
 const stoppedBeforePods: ReadonlySet<ProcessKind> = new Set(['kubelet', 'controller-manager', 'scheduler'])
 
@@ -72,7 +72,7 @@ export async function openServices(
       await supervisor.closeFaults()
       const first = managed.cluster.processes.filter(({ kind }) => stoppedBeforePods.has(kind))
       await Promise.all(first.map(({ name }) => supervisor.stopProcess(name)))
-      // This tells `down --purge` that no kubelet would restart the pods that it kills.
+      // Closing removes the control file, so `down --purge` knows that no kubelet will restart a killed pod.
       if (managed.cluster.network) await control.close()
       try {
         await givePodsGrace({ ...platform, log: supervisor.log }, managed)

@@ -70,7 +70,7 @@ export async function succeed(given: BringUpOptions, predecessor: Predecessor): 
   const options = { ...given, formerControl: predecessor.control }
   const { platform, shell, dir, onNote } = options
   const startMs = platform.clock.monotonicMs()
-  // An operation is designed to continue from a start with no process running.
+  // An interrupted operation can continue only from a start with no process running, so adopt nothing.
   if (new Journal(platform, dir).entries().length > 0) {
     onNote('the supervisor died during an operation, so its watchdog restarts the cluster')
     return bringUp(options)
@@ -139,7 +139,7 @@ async function handOver(
     const attempt = { platform, dir, signal, timeoutMs, lock: openStoreLock(platform, managed, 'upgrade') }
     await runOperation(attempt, newEntry(intent), upgradeOperation({ managed, old, store, intent, onMoved }))
   } catch (cause) {
-    // Only this supervisor can run the processes now.
+    // The old supervisor has exited and this one runs every process, so it must go on despite the error.
     if (!old.isAlive() && managed.supervisor.views().every(({ phase }) => phase !== 'stopped')) return
     if (!(cause instanceof CliError)) throw cause
     throw new CliError({

@@ -1,6 +1,4 @@
-/**
- * The client of a control-plane machine's API (`machine-server.ts`), and this machine's credential for it.
- */
+/** The client of `lifecycle/machine-api/machine-server.ts`, and this machine's credential for that API. */
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { formatAddress, type TlsIdentity } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'

@@ -126,8 +126,8 @@ export class Reports {
   }
 
   /**
-   * The machines with a higher number that this one reaches and `peer` does not. Raft would notice only at
-   * the next election, because followers send each other nothing.
+   * The machines that report that they cannot reach `peer`, and that `peer` cannot reach. Each pair counts
+   * once, under its lower number. Raft would notice only at the next election, as followers exchange nothing.
    */
   #cutFrom(peer: MachineRecord): readonly number[] {
     const unheard = this.of(peer)?.unheard ?? []

@@ -106,7 +106,7 @@ async function memberChange(
       fixes: [{ command: 'skedia member list' }],
     })
   requireNoRivalChange(managed, name)
-  // A new member would have the faults of its machine, and the partitions of its predecessor.
+  // Refuse if the new member would inherit a fault of its machine, or a partition of its predecessor.
   const own = affecting(
     obstaclesIn(cluster, status),
     change === 'add' && cluster.shape.hasMachines ? [`n${numberOf(name)}`] : [name],

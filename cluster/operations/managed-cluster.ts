@@ -22,7 +22,7 @@ import type { Shell } from '../host/shell.ts'
 import { Supervisor } from '../supervisor/supervisor.ts'
 import { Journal, lockOperations } from '../state/directory/journal.ts'
 
-/** Background work also waits for certificates to age; see `pollingClock`. */
+/** When a simulation skips idle time, background work still runs this often, because certificates age. */
 const agingCheckMs = 3_600_000
 const pollMs = 100
 

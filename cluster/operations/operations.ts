@@ -81,7 +81,7 @@ export async function resumeOperations(
 ): Promise<void> {
   const { platform, dir, journal } = managed
   await managed.inBackground(async (signal) => {
-    // Short, so that the lock in the store is free for other machines in between.
+    // The timeout is short, so that other machines can take the store's lock between two attempts.
     const attempt = { platform, dir, signal, timeoutMs: defaultStepTimeoutMs }
     await settleLocalOperations(managed, attempt)
     for (const entry of due()) journal.record(entry)
@@ -103,7 +103,7 @@ export async function resumeOperations(
 
 /**
  * Undoes what was never committed, and finishes a rebuild, which no other operation may overtake. The caller
- * has the local lock, so none of them is running.
+ * has the local lock, so none of these operations is running.
  */
 async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt): Promise<void> {
   for (const entry of managed.journal.entries()) {

@@ -42,7 +42,7 @@ export interface Attempt {
 }
 
 const pollMs = 150
-/** Doubles with each second timeout, so that a slow machine does not repeat work that cannot finish. */
+/** Doubles after every two timeouts, so that a slow machine does not repeat work that cannot finish. */
 const firstCallTimeoutMs = 5_000
 
 /** @throws CliError, which says in what state the cluster is */
@@ -169,7 +169,7 @@ function isWait(step: Step): step is Wait {
   return step.kind === 'wait'
 }
 
-/** `state` is undefined after the commit. */
+/** `state` describes the cluster after the undo. It is undefined for a failure after the commit. */
 function failureOf(
   { dir }: Attempt,
   { intent }: Entry,

@@ -103,7 +103,7 @@ export class StoreLock {
     this.#seen = undefined
     const [stored] = (await this.#store.range({ key }, { timeoutMs, signal })).kvs
     const holder: Holder | undefined = stored && JSON.parse(Buffer.from(stored.value).toString())
-    // This machine's local lock shows that an earlier holder on it has ended.
+    // An earlier holder on this machine is ignored. It has ended, because this process has the local lock.
     if (stored && holder && holder.machine !== this.#self.machine) {
       this.#renewedMs = undefined
       const { modRevision: revision } = stored

@@ -12,8 +12,8 @@ export type AdminRequest = (method: string, path: string, body?: object) => Retu
 const timeoutMs = 30_000
 
 /**
- * Requests that follow each other share a connection, because a TLS handshake costs more than they do. The
- * certificate is read only for the first request, so a worker, which lacks it, may call this too.
+ * Successive requests share a connection, because a TLS handshake costs more than a request. The certificate
+ * is not read before the first request, so a worker, which lacks it, may call this function too.
  */
 export async function asAdmin<T>(
   platform: Pick<Platform, 'clock' | 'files' | 'network'>,

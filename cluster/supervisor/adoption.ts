@@ -11,7 +11,7 @@ export async function untilAbandoned(platform: Platform, dir: string): Promise<v
   const { children, control } = clusterPaths(dir)
   const own = platform.processes.pid
   for (;;) {
-    // In this order, because a successor writes the control file first.
+    // Read the list of children before the control file, because a successor writes them in the other order.
     const listed = findChildren(platform, children, ({ name, pid }) => pid === own || name === watchdogName)
     const guardian = readControlFile(platform, control) ?? listed.find(({ pid }) => pid !== own)
     if (guardian === undefined || !listed.some(({ pid }) => pid === own)) return

@@ -141,8 +141,8 @@ export function notRunning(found: FoundCluster): CliError {
 }
 
 /**
- * Fails a call early if a signal has stopped the supervisor, which then cannot respond on any machine. The
- * watchdog of a detached cluster acts even sooner.
+ * Fails a call early if SIGSTOP has frozen the supervisor, which then cannot respond however long the call
+ * waits. The watchdog of a detached cluster acts even sooner.
  */
 function unlessFrozen<T>(
   { clock, processes }: ControlPlatform,

@@ -21,7 +21,7 @@ export interface Acted {
   readonly changed?: boolean
   /** Wall time just before the action. */
   readonly atMs: number
-  /** These three describe the process before the action. */
+  /** `pid`, `role` and `term` describe the process before the action. */
   readonly pid: number | null
   readonly role: string | null
   readonly term: number | null

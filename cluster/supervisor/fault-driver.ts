@@ -161,7 +161,7 @@ export class SupervisorDriver implements FaultDriver {
 
   isGone(target: FaultTarget, fault: ActiveFault): boolean {
     if (target.kind !== 'process') return this.kernel?.isGone(target, fault) ?? false
-    // An operation has taken over a killed process, for example to replace it.
+    // A killed process is `down`. `stopped` means that an operation has taken it over, such as a replacement.
     if (fault.kind === 'kill') return this.#options.process(target.name).view().phase === 'stopped'
     return fault.pid !== undefined && this.#options.process(target.name).view().pid !== fault.pid
   }
@@ -191,7 +191,7 @@ export class SupervisorDriver implements FaultDriver {
     return phase === 'running' && !isPaused && !(this.kernel && node && this.isSilenced(name))
   }
 
-  /** Only faults pause a process or hold it down, so its own state shows what is left to undo. */
+  /** Starts, pauses or resumes a process as wanted. Only faults pause a process or hold it down. */
   async #release(process: SupervisedProcess, wanted: WantedState): Promise<void> {
     const state = wanted.processes.get(process.name)
     if (state === 'killed' || state === 'off') return
@@ -239,7 +239,7 @@ export class SupervisorDriver implements FaultDriver {
     return actOn(platform, health, { url: healthUrl(spec), action, token, request })
   }
 
-  /** The processes without power whose peers would see their sockets close. The kernel hides a real node. */
+  /** The processes without power whose ports must be held open. Kernel rules silence those of a real node. */
   #needingSilence({ processes }: WantedState): readonly ProcessSpec[] {
     return this.#options.cluster.processes.filter(
       ({ name, node }) =>

@@ -31,7 +31,7 @@ export function silentLinks(
   return members.flatMap((one, at) =>
     members.slice(at + 1).flatMap((other): SilentLink | [] => {
       // Both ends must agree, because one may remember the time before the other's restart. A leader and a
-      // member of an older release have no say.
+      // member of an older release report no probes, so the other end decides alone.
       const reports = [
         ...(one.silentPeers ? [one.silentPeers[other.id]] : []),
         ...(other.silentPeers ? [other.silentPeers[one.id]] : []),

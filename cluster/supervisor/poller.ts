@@ -38,7 +38,7 @@ export class Poller {
     return this.isStarved ? observations.map((one) => ({ ...one, isStarved: true })) : observations
   }
 
-  /** Also awaits the probes between this machine's members. Those of others come with the heartbeats. */
+  /** Also awaits the probes between this machine's members. Other machines send theirs in heartbeats. */
   async observeWithProbes(faults: ActiveFaults): Promise<readonly Observation[]> {
     const observations = await this.observe()
     const partitioned = { kind: 'cut', links: partitionedLinks(faults.layout, faults.list()) } as const

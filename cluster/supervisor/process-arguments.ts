@@ -118,7 +118,7 @@ function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
     case 'scheduler':
       return [
         ...clientFlags(input, 'scheduler', apiserverUrls(input.cluster, '127.0.0.1')),
-        // There are several replicas, so leader election overrides the file.
+        // There are several replicas, so the flag turns on leader election whatever the file says.
         ...(input.cluster.schedulerConfig
           ? [`--config=${input.cluster.schedulerConfig}`, '--leader-elect=true']
           : []),
@@ -364,7 +364,7 @@ function hostSeenFrom(cluster: ClusterFile): string {
 
 /** Comma-separated. Clients fail over between them. */
 function apiserverUrls(cluster: ClusterFile, host: string): string {
-  // Machines come and go, and the supervisor's load balancer follows them.
+  // Joined machines come and go, so their clients use the supervisor's load balancer, which follows them.
   if (cluster.machine) return `https://${host}:${cluster.basePort}`
   return processesOfKind(cluster, 'apiserver')
     .map((spec) => `https://${host}:${portOf(spec, 'secure')}`)

@@ -1,4 +1,4 @@
-/** A supervisor's view of the other machines. `machine-api/machine-agent.ts` implements it. */
+/** A supervisor's view of the other machines. `lifecycle/machine-api/machine-agent.ts` implements it. */
 import type { MachineRecord, MachineRole, Registry } from '../definition/cluster-file.ts'
 import type { RotationProgress } from '../definition/rotation-goal.ts'
 import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
@@ -25,7 +25,7 @@ export interface RemoteState {
   readonly lastSeenRebuilding: readonly string[]
   /** The progress of each reachable machine, by its number. */
   readonly rotations: Readonly<Record<number, RotationProgress | undefined>>
-  /** For workers, which have no access to an external etcd. */
+  /** The external etcd as another machine reports it, because a worker has no access to that etcd. */
   readonly etcd: readonly EtcdEndpointView[] | undefined
 }
 

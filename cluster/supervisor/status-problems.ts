@@ -267,7 +267,7 @@ function stateOf(one: Observation): { readonly text: string; readonly fix: Fix }
     text,
     fix: { command: `skedia ${command} ${view.name}` },
   })
-  // A paused process cannot be healed.
+  // A paused process cannot be healed, so `resume` is advised first.
   if (view.isPaused) return state(one.isCut ? 'is paused and partitioned' : 'is paused', 'resume')
   if (one.isCut) return state('is partitioned', 'heal')
   if (isHeldDown(one)) return state('is down', 'start')
@@ -289,7 +289,8 @@ function forkProblem(
   const members = observations.filter(({ view }) => view.kind === 'store')
   const others = members.filter((one) => one.view.phase !== 'down' && !isForked(one))
   const responding = others.filter((one) => memberStatusOf(one)?.isLearner === false)
-  // A recovery needs the quorum to be gone. The members that stay overlap each quorum without the forked one.
+  // A recovery is refused while there is a quorum, so `surplus` must stop. The members that stay are one
+  // short of a majority, and overlap each quorum that lacks the forked member.
   const surplus = responding.slice(diagnoseQuorum(members).majority - 1)
   const stepsTo = (purpose: string, stopped: readonly Observation[], survivor: Observation): readonly Fix[] =>
     [...stopped, survivor].map(({ view }, index, { length }) => ({

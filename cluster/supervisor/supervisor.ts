@@ -58,7 +58,7 @@ export interface SupervisorOptions {
   readonly kubeletEnv?: Readonly<Record<string, string>>
   /** Set for a detached cluster. */
   readonly watchdog?: WatchdogOptions | undefined
-  /** Set if it begins while `run/` still belongs to another supervisor, as in an upgrade. */
+  /** Set if this supervisor starts while `run/` still belongs to another one, as in an upgrade. */
   readonly isStandby?: boolean | undefined
   /** Receives messages for the user, such as unexpected exits. */
   readonly onNote: (note: string) => void
@@ -161,7 +161,7 @@ export class Supervisor {
     this.#remote = remote
   }
 
-  /** Calls and awaits `listener` whenever the apiservers or their faults change. @returns its removal */
+  /** Awaits `listener` whenever the apiservers or their faults change. @returns a function that removes it */
   onRoutingChange(listener: () => Promise<unknown>): () => void {
     this.#routingListeners.add(listener)
     return () => void this.#routingListeners.delete(listener)
@@ -351,7 +351,7 @@ export class Supervisor {
     })
   }
 
-  /** Tells the watchdog and the record of elections. A process records its own kills and pauses. */
+  /** Reports the faults to the watchdog and the record of elections. `onStatus` records kills and pauses. */
   #recordFaults(): void {
     const { clock, recorder } = this.#options.platform
     const { layout } = this.faults

@@ -106,7 +106,8 @@ export class Watchdog {
   #scheduleHeartbeat(): void {
     const { platform } = this.#options
     this.#timer = livenessClock(platform.clock).setTimer(silencesMs.watches, () => {
-      // Without a free file descriptor, the load balancer accepts no connection, so the supervisor must go.
+      // Without a free file descriptor the load balancer accepts no connection. Sending no heartbeat then
+      // makes the watchdog replace this supervisor.
       if (canOpenFiles(platform)) this.inform()
       this.#scheduleHeartbeat()
     })

@@ -30,7 +30,7 @@ export function Objects(props: {
   readonly objects: ReadonlyMap<string, ObjectRow>
   readonly hello: Hello
   readonly isLoading: boolean
-  /** The API cannot report changes. */
+  /** The objects may be out of date, because there is no quorum or no ready apiserver. */
   readonly isOld: boolean
   /** The nodes whose kubelets cannot report. */
   readonly silent: readonly string[]

@@ -156,7 +156,7 @@ export class Attachments {
   }
 
   /**
-   * The faults of the user's controllers. The test runs those, so the cluster's own list cannot have them.
+   * A separate list for the faults of the user's controllers, which run in the test and not in the cluster.
    */
   #controllerFaults(): ActiveFaults {
     return new ActiveFaults(this.#backend.platform.clock, {

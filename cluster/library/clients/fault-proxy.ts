@@ -143,7 +143,10 @@ export class FaultProxy extends EventEmitter<{
     return fault
   }
 
-  /** Serves stale lists. `isCustomOnly` is realistic, because an apiserver has a cache for each resource. */
+  /**
+   * Serves stale lists. With `isCustomOnly`, only those of custom resources are stale, which is realistic
+   * because an apiserver has a cache for each resource.
+   */
   makeStale(resourceVersion: string, isCustomOnly: boolean): ArmedFault {
     if (!(Number(resourceVersion) > 0)) throw new TypeError(`invalid resourceVersion ${resourceVersion}`)
     this.watches.stall()

@@ -19,10 +19,10 @@ export interface Placement {
   readonly platform: Platform
   readonly name: string
   readonly apiservers: readonly string[]
-  /** The one on its own machine, which it prefers. */
+  /** The apiserver on the process's own machine, which the process prefers. */
   readonly localApiserver?: string | undefined
   readonly features?: Features
-  /** See `ApiClientConfig`. Default: only for components. */
+  /** See `ApiClientConfig`. By default, controller-managers, schedulers and kubelets are eager. */
   readonly isEager?: boolean
   /** Default: short Leases. */
   readonly leaderElection?: ControllerManagerConfig['leaderElection']

@@ -36,7 +36,7 @@ export interface HeartbeatResponse {
 }
 
 const heartbeatMs = 1_000
-/** Doubles after each timeout, so that a slow machine is not asked to start again and again. */
+/** A timeout doubles each time that it expires, so that a slow machine can finish an exchange. */
 const heartbeatTimeoutMinMs = 4_000
 const heartbeatTimeoutMaxMs = 16_000
 
@@ -66,8 +66,8 @@ export class MachineAgent implements RemoteMachines {
   }
 
   /**
-   * Exchanges one report with each control-plane machine that responds. A removed machine thus learns of it
-   * before it starts a member of an abandoned store. @throws CliError E_MEMBER_REMOVED
+   * Exchanges one report with each control-plane machine that responds. A machine thus learns of its own
+   * removal before it starts a member of an abandoned store. @throws CliError E_MEMBER_REMOVED
    */
   async greet(): Promise<void> {
     await this.#observe()

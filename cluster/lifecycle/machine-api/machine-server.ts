@@ -90,7 +90,8 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
 
   const { registry } = managed.cluster
   const digest = digestOf(platform.crypto, credential)
-  // A machine that was admitted again, and has not installed its grant, still runs as the removed one.
+  // A machine that was admitted again runs as the removed one until it has installed its grant, so its
+  // `sinceVersion` must match too.
   const since = valueAt(body, ['sinceVersion'])
   const caller = registry?.machines.find(
     (one) => hasSecret(one, digest) && (since ?? one.sinceVersion) === one.sinceVersion,

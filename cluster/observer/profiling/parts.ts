@@ -41,7 +41,7 @@ export function partOf({ frames }: Stack): string {
   return 'event loop and the rest'
 }
 
-/** `apply store/apply.ts:7`. Native code comes with its caller: `fdatasync in #write raft/wal/wal.ts:9`. */
+/** `apply store/machine/apply.ts:7`. Native code has its caller: `fdatasync in #write raft/wal/wal.ts:9`. */
 export function functionOf({ frames }: Stack): string {
   const leaf = frames.at(-1)
   const caller = leaf?.url ? undefined : frames.findLast(isComponent)

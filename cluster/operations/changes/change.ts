@@ -81,7 +81,7 @@ async function observe(managed: ManagedCluster, change: Change, timeoutMs: numbe
   const { platform, supervisor, paths } = managed
   const concernsStore =
     'aside' in change || (change.kind !== 'certificate renewal' && !change.kind.startsWith('node'))
-  // A machine that was removed a moment ago must not add its member again.
+  // Refresh the registry, because a machine that was removed a moment ago must not add its member again.
   if (concernsStore) await supervisor.remote?.changeRegistry((registry) => registry, timeoutMs)
   if (managed.cluster.isRemoved) throw removedError(managed.cluster)
   const members =

@@ -18,7 +18,7 @@ export function planMachineRemove(
   const node = `n${number}`
   const registered = machineOf(facts.cluster, node)
   const isUp = facts.reachable.includes(number)
-  // The machine has joined again, and its member and node are new ones.
+  // If the machine has joined again, its member and node are new ones, and must not be removed.
   if (registered && registered.sinceVersion !== machine.sinceVersion) return undefined
   if (registered)
     return (

@@ -131,7 +131,7 @@ function planSafety({ status }: Facts, change: 'add' | 'remove', name: string): 
   return refusal && waitFor('the other members', { found: refusal.found, fixes: refusal.fixes })
 }
 
-/** An apiserver discovers new members through those in its flags, so the flags must not become obsolete. */
+/** The apiservers whose flags lack a member. They discover the store only through the members in those. */
 function apiserversToRestart({ cluster, processes }: Facts, { completed }: Progress): readonly string[] {
   const addresses = membersOf(cluster).map(({ client }) => formatAddress(client))
   return processes.flatMap(({ view: { name, kind, args } }) => {

@@ -34,7 +34,7 @@ export function planNodeRemove(
   const clean = { kind: 'clean-node', name: `stop the node ${node} and its pods`, node } as const
   const nodeNumbers = numbersOfKind(facts.cluster, 'proxy').filter((number) => number !== numberOf(node))
   const drained = isForced ? undefined : planDrain(progress, node)
-  // A restart of the cluster starts the node again.
+  // A restart of the cluster starts the node again, so the step is repeated while the kubelet runs.
   if (drained || !['stopped', 'down'].includes(kubelet.view.phase) || once(progress, clean))
     return drained ?? clean
   return { kind: 'define', name: `drop ${node} from cluster.json`, changes: { nodeNumbers } }
@@ -55,7 +55,7 @@ export function planDrain(progress: Progress, node: string): Next {
   })
 }
 
-/** f1 forwards NodePorts with the credentials of a proxy, and only if there was one when it started. */
+/** Restarts f1 unless it has the credentials of an existing proxy, which it needs to forward NodePorts. */
 function planFront(facts: Facts, progress: Progress): Next {
   const proxies = numbersOfKind(facts.cluster, 'proxy')
   const args = processOf(facts, 'f1')?.view.args?.join() ?? ''

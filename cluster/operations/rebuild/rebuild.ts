@@ -175,7 +175,7 @@ class Rebuilder {
       case 'install-members':
         return this.#installMembers()
       case 'start':
-        // The new store needs all of its founders. The result of the command names these faults.
+        // The new store needs all of its founders, so their faults end here. The command's result names them.
         await supervisor?.faults.end((fault) =>
           this.#storeUsers().some(({ name }) =>
             processesUnder(supervisor.faults.layout, fault).includes(name),

@@ -25,7 +25,7 @@ import { rebuildOperation } from './rebuild.ts'
 /** @throws CliError if recovery is unnecessary or impossible */
 export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPlan> {
   const { supervisor, platform, dir } = managed
-  // Read first: the report of a rival that is cut off expires during the exchange.
+  // Read the rivals before `announce`, during which the report of one that is cut off would expire.
   const rivals = supervisor.remote?.state().rebuilding ?? []
   await supervisor.remote?.announce()
   const { cluster } = managed

@@ -38,8 +38,8 @@ export async function requireSuitable(managed: ManagedCluster, backup: Backup, p
 }
 
 /**
- * The CA identifies a cluster after a restore, and its time of creation after a rotation. A snapshot of the
- * library has no CA, and suits any.
+ * Describes the backup's cluster, unless that is this one. A restore keeps a cluster's CA, and a rotation
+ * keeps its time of creation, so either may match. A snapshot of the library has no CA, and suits any.
  */
 export function foreignOriginOf(
   { platform, paths, cluster: own }: ManagedCluster,

@@ -72,7 +72,7 @@ export function planRotation(facts: RotationFacts, intent: Rotation, progress: P
     const hasTakenPart = own?.id === intent.id || progress.completed.some((name) => name.includes('(drop, '))
     return hasTakenPart ? planObjects(facts) : planMove(facts, { ...intent, stage: 'trust' })
   }
-  // A recovery has forgotten the announcement.
+  // A recovery has dropped the announcement from the registry, so announce the stage again.
   if (cluster.registry && announced === undefined) return planMove(facts, current)
   const earlier = controlPlaneOf(cluster).filter(({ number }) => number < (cluster.machine?.number ?? 0))
   const stage = rotationStages[rotationStages.indexOf(current.stage) + 1]

@@ -44,7 +44,7 @@ import {
 /** client-go and most other clients read their token file again after a minute. */
 const tokenRereadMs = 60_000
 
-/** The requested rotation, an unfinished one, and one that another machine begins in between. */
+/** One command may run three: an unfinished one, one that another machine begins next, and its own. */
 const rotationsMax = 3
 
 /**
@@ -63,7 +63,7 @@ export async function rotateKeys(
   if (subjects.length === 0) throw new CliError({ code: 'E_USAGE', message: `unknown key "${target}"` })
   for (let count = 0; count < rotationsMax; count += 1) {
     const entry = admitRotation(managed, subjects)
-    // Every process must learn the new keys. A rotation that has begun stops processes itself.
+    // Every process must be running to learn the new keys. Once begun, a rotation stops processes itself.
     if (!entry.isCommitted)
       requireNoObstacle(
         'cannot rotate the keys',

@@ -24,8 +24,8 @@ export interface UpgradeFacts {
   /** The members of all machines that do not follow the leader, as they report it themselves. */
   readonly unhealthyMembers: readonly string[]
   /**
-   * What stops those members or this machine's processes. From the first step on, that includes the upgrade's
-   * own kills.
+   * The faults and failed machines that stop those members or this machine's processes. From the first step
+   * on, they include the upgrade's own kills.
    */
   readonly obstacles: readonly Obstacle[]
 }

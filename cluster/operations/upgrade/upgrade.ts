@@ -45,7 +45,8 @@ export function upgradeOperation(handover: Handover): Operation<UpgradeFacts, Up
   let leaders: readonly string[] | undefined
   return {
     observe: async (timeoutMs) => {
-      // A supervisor of release 0.3.0 accepts `node add` and `member add` meanwhile.
+      // Read the definition again, because a supervisor of 0.3.0 accepts `node add` and `member add`
+      // meanwhile.
       await supervisor.reconfigure(upgraded(storedCluster(managed), intent))
       const [status, processes, unhealthyMembers] = await Promise.all([
         old.isAlive() ? old.status() : undefined,
@@ -129,7 +130,7 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
     case 'release': {
       const { members, processes } = await old.status()
       const pid = [...members, ...processes].find(({ name }) => name === step.process)?.pid
-      // `kill` would give a leader no time to transfer its leadership.
+      // Send SIGTERM first, because `kill` would give a leader no time to transfer its leadership.
       if (pid) await endProcess(platform, pid, 'SIGTERM')
       return void (await old.act('kill', step.process))
     }
@@ -140,7 +141,7 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
       return onMoved(step.process)
     case 'retire':
       writePidFile(managed)
-      // After SIGTERM, the old supervisor would stop the pods.
+      // Use SIGKILL, because on SIGTERM the old supervisor would stop the pods.
       if (old.isAlive()) await endProcess(platform, old.supervisorPid, 'SIGKILL')
       // The old watchdog would take over as soon as the upgrade has left the journal.
       await killOrphans(platform, managed.paths.children, ({ name }) => name === watchdogName)

@@ -27,8 +27,8 @@ interface BackupOptions {
 const reserveBytes = 128 * 1024 * 1024
 
 /**
- * The file appears at `path` only after it has been read back and verified. Returns what it may lack.
- * @throws CliError E_BACKUP
+ * The file appears at `path` only after it has been read back and verified.
+ * @returns a warning if the backup may lack data @throws CliError E_BACKUP
  */
 export async function takeBackup(
   platform: ClusterPlatform,

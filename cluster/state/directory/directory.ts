@@ -94,7 +94,7 @@ function alreadyRunning(name: string, found: string): CliError {
   })
 }
 
-/** `down --purge` deletes the whole directory, so it must hold nothing but empty mount points. */
+/** `down --purge` deletes the whole directory, so a new cluster's may hold nothing but empty mount points. */
 function refuseForeign(files: Files, dir: string): void {
   const { marker, ...paths } = clusterPaths(dir)
   // A crash can leave the marker's temporary file.

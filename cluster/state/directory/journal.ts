@@ -11,7 +11,7 @@ import { quoted } from '../../../lib/platform/encoding/shell-words.ts'
 import { type Intent, subjectOf } from './intent.ts'
 
 export interface Progress {
-  /** Until it is set, the operation can be undone. Afterwards it is continued until it ends. */
+  /** Until the commit, the operation can be undone. Afterwards it is continued until it ends. */
   readonly isCommitted: boolean
   /** The names of the finished steps. The step after them may have taken effect too. */
   readonly completed: readonly string[]

@@ -26,7 +26,7 @@ type Download = (cluster: ClusterFile) => Promise<PkiFiles>
 
 const dayMs = 86_400_000
 const renewBeforeMs = 90 * dayMs
-/** Longer than a leaf's life, because a worker receives the CA certificates only with its own. */
+/** Longer than a leaf's life, because a worker receives CA certificates only when it renews its leaves. */
 const renewCaBeforeMs = 400 * dayMs
 
 export class CertificateStore {
@@ -173,7 +173,7 @@ export class CertificateStore {
   }
 
   #writePair(name: string, { certificate, privateKey }: IssuedCertificate): void {
-    // A leaf that a power failure damages is reissued. A CA is not.
+    // Only a CA is synced. A leaf that a power failure damages can be reissued.
     const isDurable = caNames.some((ca) => ca === name)
     if (this.#read(`${name}.key`) !== privateKey)
       this.#files.write(`${this.#pki}/${name}.key`, privateKey, { mode: 0o600, isDurable })

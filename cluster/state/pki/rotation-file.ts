@@ -77,7 +77,7 @@ export function applyRotation(files: Files, x509: X509, dir: string): void {
   for (const { name, publicFile, publicText, privateKey } of rotation.roots) {
     const isNew = (entry: string) => x509.publicKeyIn(entry) === x509.publicKeyIn(privateKey)
     const entries = entriesOf(read(publicFile))
-    // The stored certificate may have been renewed since.
+    // Prefer the stored certificate of the new key, which may have been renewed since the rotation began.
     const own = entries.find(isNew) ?? publicText
     const old = rotation.stage === 'drop' ? [] : entries.filter((entry) => !isNew(entry))
     if (isIssuing) write(`${name}.key`, privateKey, 0o600)

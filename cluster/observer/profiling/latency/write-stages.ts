@@ -8,7 +8,7 @@
  */
 import type { Mark, RequestStage, TimelineEvents } from '../../../../lib/platform/instrumentation/timeline.ts'
 
-/** The stages of a write, in order. If the store was not recorded, `store` replaces the next four. */
+/** The stages of a write, in order. If the store was not recorded, `store` replaces the four after it. */
 export const stages = [
   'request',
   'authentication',
@@ -93,7 +93,7 @@ function traceWrite(
     { stage: 'response', process, endMs },
   ]
   let atMs = startMs
-  // A write that was sent again after a lost response was applied before its last attempt began.
+  // Times must not go back. A write that was sent again may have been applied before its last attempt began.
   const segments = boundaries.map((end) => ({
     ...end,
     startMs: atMs,
