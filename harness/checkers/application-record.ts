@@ -55,7 +55,7 @@ export interface InjectedFault extends Span {
   /** When its injection began, which can be well before it was seen to take effect at `startMs`. */
   readonly dueMs: number
   readonly durationMs: number
-  /** The replicas that it has touched. If the application may be Skedia's own API, its targets. */
+  /** The replicas that the fault touched. If none, and the application may be Skedia's API, its targets. */
   readonly touched: readonly string[]
 }
 

@@ -42,9 +42,9 @@ type History = readonly ModelOperation<unknown, unknown>[]
  * interrupted.
  */
 const decisionCost = { steps: 20, bytes: 200 }
-/** Smaller groups are decided in their first turn. */
+/** A group of this size first yields its memory estimate. Smaller ones are decided in their first turn. */
 const largeGroupMin = 500
-/** Most searches end sooner, and need no help from `windows.ts`. */
+/** A search gets help from `windows.ts` after this many steps for each operation. Most end sooner. */
 const stepsAlonePerOperation = 200
 
 /** @throws RangeError for an invalid history, model or limit, and for an error that the model throws */

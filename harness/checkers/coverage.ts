@@ -95,7 +95,7 @@ export function stoppedWrites({ attempts, faults, silenceMsMax }: ApplicationRec
   if (last === undefined) return 'no write was acknowledged before the faults had ended'
   const own = writes.filter(({ client, returnMs }) => client === last.client && returnMs < dueMs)
   const failures = own.filter(({ error, callMs }) => error && callMs >= last.returnMs)
-  // One failure is an accident only if a write succeeds later.
+  // One more failure than usual is excused as an accident, but only if a write succeeds later.
   const accidents = writes.some((write) => isAcknowledged(write) && write.callMs > endMs) ? 1 : 0
   const silenceMs = dueMs - last.returnMs
   if (failures.length <= usualFailures(own) + accidents && silenceMs <= silenceMsMax) return undefined

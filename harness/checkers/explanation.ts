@@ -66,7 +66,7 @@ export function explain(refutation: Refutation, original: Problem, budget: Budge
     },
   })
   if ('conflict' in refutation) return explanationOf(blameOfConflict(refutation, original), searchOriginal)
-  // A problem with operations of its own looks ahead, so its search may end before the one that is at fault.
+  // A simplified problem can fail before the operation that is at fault, so search the original history.
   const exact = refutation.space.operations === original.operations ? refutation : searchOriginal()
   if (!exact) {
     const blame = blameOfSearch(refutation, original, () => undefined)

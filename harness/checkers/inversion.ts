@@ -4,7 +4,7 @@ import { branchOf, covers, hasWritten, type Keys, type OkOperation } from '../hi
 import { partsOf } from './partition.ts'
 import { orderShownMax, type Violation } from './verdict.ts'
 
-/** A missed write is the clearest inversion, so this many inversions are searched for one. */
+/** A read that misses a write is the clearest inversion, so this many inversions are searched for one. */
 const candidatesMax = 50
 
 /**

@@ -1,4 +1,7 @@
-/** The fault-free runs of a controller test, and perturbed runs judged against them. */
+/**
+ * The fault-free runs of a controller test, and perturbed runs judged against them. The fault-free runs that
+ * define the expected states are the references. A control is one more, which waits longer in one step.
+ */
 import type { Config } from './config.ts'
 import { describePerturbation, type Perturbation, planPerturbations, showsOldSpec } from './perturbation.ts'
 import { Precedents } from './precedents.ts'
@@ -17,7 +20,7 @@ const comparedTypes: readonly Problem['type'][] = ['missing', 'leaked', 'duplica
 /** Each purpose has its own seeds, so that random values differ and a replay repeats its run. */
 export const seeds = { references: [2, 3], control: 5, perturbed: 1 } as const
 const outputLinesMax = 10
-/** Outlasts the common period of 30 s, in a controller that polls too rarely for the first run to notice. */
+/** Outlasts the common polling period of 30 s, which is too long for the first run to notice. */
 const patienceMsMin = 35_000
 
 export class Baseline {
@@ -182,8 +185,8 @@ export class Baseline {
   }
 
   /**
-   * Adds a fault-free run that waits for `waitMs` in `lastStep`. Returns whether it got that far.
-   * It leaves an earlier step as soon as that has the expected state, or with `isUnhurried` once it is idle.
+   * Adds a fault-free run that waits for `waitMs` in `lastStep`, and returns whether the run got that far. It
+   * ends an earlier step as soon as the state is as expected, or with `isUnhurried` once the step is idle.
    */
   async control(lastStep: number, waitMs: number, { isUnhurried = false } = {}): Promise<boolean> {
     const earlier = this.#controls.get(lastStep) ?? []

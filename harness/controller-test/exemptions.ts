@@ -1,6 +1,6 @@
 /**
- * The differences that are not findings. Nothing that a controller does under faults can switch one on. For
- * each entry, verdict.test.ts has a harmless difference that needs it and a bug that it must not hide.
+ * The differences that are not findings. A controller's behaviour under faults cannot enable an exemption.
+ * For each one, verdict.test.ts has a harmless difference that needs it and a bug that it must not hide.
  */
 import { allEqual, type Difference, type Group, pathsOf, textAt, valuesAt } from './differences.ts'
 import { historyMark } from './snapshot.ts'

@@ -1,6 +1,6 @@
 /**
  * Turns a failing run into a finding: it is reproduced, compared with one more fault-free run, and then
- * shrunk. A failure that does not survive the first two makes the result inconclusive.
+ * shrunk. A failure that is not reproduced, or that the comparison explains, makes the result inconclusive.
  */
 import type { Write } from '../../cluster/library/clients/fault-proxy.ts'
 import type { Baseline } from './baseline.ts'

@@ -29,7 +29,7 @@ import type { Problem, TraceEntry } from './types.ts'
 const tickMs = 25
 /** A tick that was stretched by a stall of this process counts as no more than this. */
 const tickMsMax = 100
-/** How many times longer than its counted ticks a pause is believed to be. */
+/** A measured pause counts as at most this many times the idle time that its ticks add up to. */
 const pauseStretchMax = 1.5
 const announcedDelayMsMax = 120_000
 const traceEntriesMax = 20_000
@@ -232,7 +232,7 @@ export class Monitor {
       .map(idOf)
   }
 
-  /** Forgets the deletion of an object that lived only within the step. It is no loss to delete that. */
+  /** Forgets the deletion of an object that lived only within the step, because deleting it loses nothing. */
   #forgetTransients(): void {
     for (const uid of this.#deleteRequests) {
       if (this.#creations.get(uid) !== this.#stepIndex) continue

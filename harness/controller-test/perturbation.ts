@@ -195,7 +195,7 @@ export function pack(singles: readonly Perturbation[]): Perturbation[][] {
   return runs.map((run) => run.sort((a, b) => a.step - b.step))
 }
 
-/** Divides a batch into as many runs of about equal size, without dividing a step. */
+/** Divides a batch into at most `count` runs of about equal size, without dividing a step. */
 export function divide(batch: readonly Perturbation[], count: number): readonly (readonly Perturbation[])[] {
   const partOf = ({ step }: Perturbation): number => {
     const [before, own] = [batch.filter((one) => one.step < step), batch.filter((one) => one.step === step)]

@@ -17,7 +17,7 @@ export class Precedents {
   readonly #varying = new Set<string>()
   readonly #judged = new WeakMap<Snapshot, Map<number, Likeness>>()
   readonly #patienceMs: number
-  /** Until two runs have been compared in full, it is not known what varies. */
+  /** Set after two earlier runs. Before that it is not known what varies, so steps may not end early. */
   readonly #mayHurry: boolean
 
   constructor(earlier: readonly TrialResult[], patienceMs: number) {

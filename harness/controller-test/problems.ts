@@ -1,7 +1,7 @@
 /** Tells new problems from those already reported, and derives the `ignore` rules that would silence one. */
 import type { Problem } from './types.ts'
 
-/** A scenario can go on after these. */
+/** A scenario can go on after a problem of these types. That is all that "harmless" means here. */
 const harmlessTypes: readonly Problem['type'][] = ['different', 'leaked', 'duplicated']
 /** With more differing fields than this in one object, the rules name their parents. */
 const rulesMax = 4

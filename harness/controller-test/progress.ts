@@ -23,7 +23,7 @@ export class Progress {
   readonly #startMs: number
   readonly #limitMs: number
   readonly #jobs: number
-  /** Without the runs that crash the controller many times, which take much longer than the rest. */
+  /** The durations of runs, except those that crash the controller many times and so take much longer. */
   readonly #usualDurationsMs: number[] = []
   #isPlanned = false
   #firstRunMs: number | undefined

@@ -1,6 +1,6 @@
 /**
  * Finds the differences between two identical runs that chance cannot excuse. A controller may draw names,
- * secrets, times and ports at random, so only fields that its inputs are known to determine count.
+ * secrets, times and ports at random, so a field counts only if the inputs are known to determine it.
  */
 import { allEqual, type Difference, textAt, valuesAt } from './differences.ts'
 import { summaryPath } from './exemptions.ts'

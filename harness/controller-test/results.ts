@@ -25,7 +25,7 @@ export class Results {
   readonly findings: Finding[] = []
   readonly doubts = new Set<string>()
   readonly notes = new Set<string>()
-  /** The problems that later runs must get past. */
+  /** The problems that were already found. Later runs go on past them where they can. */
   readonly known = new KnownProblems()
   readonly #onProgress: Config['onProgress']
 

@@ -20,11 +20,11 @@ import type { ScenarioStep } from './types.ts'
 import { isWebhookFailure } from './webhook-errors.ts'
 
 export interface Step extends ScenarioStep {
-  /** What it applies, if it is a manifest. */
+  /** The objects that the step applies, if it is a manifest. */
   readonly objects?: readonly NamedObject[]
   /** Set for a `*.pods.yaml` file, which is not a step but applies to the whole scenario. */
   readonly podRules?: DefaultAnnotations
-  /** Describes the part of its condition that does not hold yet. */
+  /** Describes what the step's `*.wait.yaml` files demand and does not hold yet. Undefined if all holds. */
   readonly unmet?: (state: ClusterState) => string | undefined
 }
 
@@ -51,7 +51,7 @@ export function stepsOfFiles(files: Readonly<Record<string, string>>): readonly 
   )
 }
 
-/** A condition belongs to the step before it. */
+/** Adds the file at `path` to the steps. A `*.wait.yaml` file becomes a condition of the step before it. */
 function withStep(steps: readonly Step[], path: string): readonly Step[] {
   const name = basename(path)
   if (!/\.(ya?ml|json)$/i.test(name)) return [...steps, scriptStep(path)]
@@ -78,7 +78,8 @@ function manifestStep(name: string, objects: readonly NamedObject[]): Step {
     objects,
     converges: /\.converge\.\w+$/i.test(name),
     isBad: /\.bad\.\w+$/i.test(name),
-    // No object is applied twice, which would undo what a webhook has done to it at its creation.
+    // Objects are applied one by one, so that a retry does not apply an earlier one again. That would undo
+    // what a webhook has done to the object at its creation.
     run: async (cluster) => {
       for (const object of objects.toSorted((a, b) => Number(isFirst(b)) - Number(isFirst(a))))
         await despiteRestarts(cluster, () => cluster.apply(object))
@@ -86,7 +87,7 @@ function manifestStep(name: string, objects: readonly NamedObject[]): Step {
   }
 }
 
-/** The controller's webhooks are unavailable while it restarts. A user would try again. */
+/** Retries a write, as a user would, while the controller restarts and its webhooks are unavailable. */
 async function despiteRestarts(cluster: Cluster, write: () => Promise<void>): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -138,7 +139,7 @@ export function unmetCondition(wanted: readonly NamedObject[], state: ClusterSta
   return undefined
 }
 
-/** Each item of a wanted list must match some item, in any order. */
+/** Describes the first difference, if any. Each item of a wanted list must match some item, in any order. */
 function differenceOf(kind: string, wanted: unknown, found: unknown, path: string): string | undefined {
   if (isObject(wanted))
     return Object.entries(wanted)

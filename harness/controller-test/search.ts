@@ -83,7 +83,7 @@ class Search {
   readonly #progress: Progress
   /** One failure is investigated at a time, so that the next one can be recognized as the same. */
   readonly #investigating = new Semaphore(1)
-  /** The first run replaces it, when it has chosen the steps and the settle time. */
+  /** Replaced once the first run has chosen the steps and the settle time. */
   #baseline: Baseline
   /** Set if the steps are generated from samples. */
   #outline: Outline | undefined
@@ -304,7 +304,7 @@ class Search {
     }
   }
 
-  /** Each round gets past the findings of the rounds before it. */
+  /** Repeats the check until it finds nothing new. Each round goes on past the findings of earlier rounds. */
   async #checkConvergence(convergence: Convergence, outline: Outline | undefined): Promise<void> {
     while (convergence.isWanted && !this.#mustShrink) {
       const failed = await convergence.check('checking that states do not depend on their history')

@@ -13,7 +13,7 @@ import { type Outline, smallerOutlines, stepFiles, withSteps } from './samples/o
 /** A finding stays in `confirmed` until it is reported, so that it counts even if the test ends first. */
 export async function shrinkAll(baseline: Baseline, results: Results): Promise<void> {
   const { known, confirmed } = results
-  // Each finding must show again, and only those before it may be passed over.
+  // A shrunk run must show its finding again, so only the findings that are already reported stay known.
   known.clear()
   for (const { problems } of results.findings) known.add(problems)
   for (let next = confirmed[0]; next; next = confirmed[0]) {

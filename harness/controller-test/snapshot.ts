@@ -67,7 +67,7 @@ export function idOf({ kind, metadata: { namespace, name = '', generateName } }:
   return `${kind} ${objectKey(namespace, isGenerated ? `${generateName}*` : withPlaceholders(name))}`
 }
 
-/** The group of a CRD has a dot, and those of the built-in workloads have none. */
+/** A guess by the dot in the API group. It is also true of built-in groups such as networking.k8s.io. */
 export function isCustom({ apiVersion }: ApiObject): boolean {
   return apiVersion.includes('.')
 }

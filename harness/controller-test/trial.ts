@@ -52,7 +52,7 @@ export interface StepOutcome extends StepRecord, StepActivity {
 
 export interface Oracle {
   compare(snapshot: Snapshot): readonly Problem[]
-  /** Removes what was already reported and does not keep the run from going on. */
+  /** Removes the problems that were already reported and that a run can go on after. */
   withoutKnown(problems: readonly Problem[]): readonly Problem[]
   readonly watched: ReadonlySet<string>
 }
@@ -333,8 +333,8 @@ export class Trial {
       this.#relistDelayMs = hasExpired && !isWatching ? relistDelayMsMax : 0
       if (!this.#isQuiet) return isWatching && compared.problems.length === 0
 
-      // Each further failure would double the controller's backoff, until no wait is long enough. A crash
-      // resets it.
+      // Disarm the write faults, because each further failure would double the controller's backoff until no
+      // wait is long enough. Crashes may go on, since they reset the backoff.
       if (this.#injected.some(({ step, kind }) => step === index && kind !== 'crash')) proxy.disarmWrites()
       const problems = oracle.withoutKnown(compared.problems)
       const isIrreparable = problems.some(({ type }) => type === 'wrongly deleted')

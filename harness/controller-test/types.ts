@@ -15,9 +15,9 @@ export interface ScenarioStep {
   run(cluster: Cluster, signal: AbortSignal): unknown
   /** The step is not over until this returns true. */
   readonly until?: (state: ClusterState) => boolean
-  /** The step must leave the state that it leaves as the only step, on a fresh cluster. */
+  /** The state after this step must be the same as if it had been the only step, on a fresh cluster. */
   readonly converges?: boolean
-  /** It applies a value that cannot work. Faults are injected only into the steps before it. */
+  /** The step applies a value that cannot work. Faults are injected only into the steps before it. */
   readonly isBad?: boolean
 }
 

@@ -1,4 +1,4 @@
-/** Tells a webhook that could not answer from one that has denied a request, with whatever message. */
+/** Distinguishes a webhook that could not answer from one that has denied a request, whatever its message. */
 import { AdmissionFailed } from '../../lib/api/admissionregistration/admission-failure.ts'
 
 export function isWebhookFailure(error: unknown): boolean {

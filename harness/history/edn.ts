@@ -14,9 +14,9 @@ export type Syntax = 'edn' | 'json'
 const depthMax = 100
 const closers: Readonly<Record<string, string>> = { '[': ']', '(': ')', '{': '}' }
 const [blank, delimiter] = [1, 2]
-/** By character code. Any other character is part of a word. */
+/** Blanks and delimiters, by character code. Any other character is part of a word. */
 const characterKinds = { edn: kindsOf(',', ';"()[]{}\\'), json: kindsOf('', ',:"[]{}') }
-/** By a hash. Names and keywords recur in every record, and sharing them saves much time and memory. */
+/** A cache by hash. Names and keywords recur in every record, and sharing them saves time and memory. */
 const recentStrings = Array.from({ length: 1024 }, () => '')
 const constants = new Map<string, unknown>(
   Object.entries({

@@ -66,7 +66,7 @@ export class Recorder<Input = unknown, Output = unknown> {
     }
   }
 
-  /** The same for one of `calls`. */
+  /** Like `begin`, for an operation of a user's model. */
   beginCall(client: string, input: Input, key: string | undefined): (output: Output) => void {
     const call = { client, input, callMs: this.#stamp(), ...(key !== undefined && { key }) }
     const id = this.calls.push(call) - 1

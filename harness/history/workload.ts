@@ -122,7 +122,7 @@ export class Workload {
     })
   }
 
-  /** Adds a witness for a member that joined later. Without `member`, the witness uses any member. */
+  /** Adds a witness that watches through `member`. With undefined, the witness uses any member. */
   addMember(member: string | undefined): void {
     const witness: Witness = { session: this.#connect('witness', member), revision: 0 }
     this.#witnesses.set(member, witness)

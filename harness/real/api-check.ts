@@ -73,7 +73,7 @@ class ApiCheck {
   readonly #tasks = new TaskGroup((error) => this.#doubts.push(messageOf(error)))
   readonly #violations: Violation[] = []
   readonly #doubts: string[] = []
-  readonly #strikes: Injection[] = []
+  readonly #injections: Injection[] = []
   readonly #counts = { ok: 0, failed: 0, unknown: 0, watches: 0 } satisfies RequestCounts
   /** Stays empty if the watch of the store has ended early, because reads may have seen later writes. */
   #operations: readonly Operation[] = []
@@ -135,7 +135,7 @@ class ApiCheck {
       history: { operations, watches: [], startRevision, isShared: true, stalls: [] },
       checkOptions: {},
       requests: this.#counts,
-      strikes: this.#strikes,
+      strikes: this.#injections,
       samples: [],
       record: {
         events: eventsSince(
@@ -156,7 +156,7 @@ class ApiCheck {
     await this.#probe.start()
     const leaseMs = await this.#leaderLeaseMs()
     const startMs = clock.monotonicMs()
-    let isStriking = true
+    let isInjecting = true
     let waitingFor = 'the remaining faults'
     this.#tasks.run('progress', async (ended) => {
       for (; !ended.aborted; await sleep(clock, pollMs)) {
@@ -165,7 +165,7 @@ class ApiCheck {
       }
     })
     const onInjection = (injection: Injection): void => {
-      this.#strikes.push(injection)
+      this.#injections.push(injection)
       this.#plan.onInjection(injection)
     }
     const families = apiFamilies.filter((family) => this.#plan.families.includes(family))
@@ -180,9 +180,9 @@ class ApiCheck {
       onViolation: (checker, message) => this.#violate(checker, message),
       random: seededRandom(BigInt(seed)),
     }).finally(() => {
-      isStriking = false
+      isInjecting = false
     })
-    const acting = await this.#startActions(startMs, () => isStriking)
+    const acting = await this.#startActions(startMs, () => isInjecting)
     this.#doubts.push(...(await striking))
     await this.#probe.stop()
     if (this.#probe.lostWrites > 0) this.#violate('API writes', 'a write of the progress probe was lost')
@@ -205,14 +205,14 @@ class ApiCheck {
   }
 
   /** Starts the actions one second at a time, and none after a violation. */
-  async #startActions(startMs: number, isStriking: () => boolean): Promise<readonly Promise<void>[]> {
+  async #startActions(startMs: number, isInjecting: () => boolean): Promise<readonly Promise<void>[]> {
     const { clock } = this.#platform
     const { timeMs, seed, signal } = this.#plan
     const planned = actionsOf(this.#plan)
     const acting: Promise<void>[] = []
     for (let second = 0; !signal.aborted && this.#violations.length === 0; await sleep(clock, pollMs)) {
       const isLate = second * 1000 > timeMs
-      if (isLate && !isStriking()) break
+      if (isLate && !isInjecting()) break
       if (clock.monotonicMs() + pollMs < startMs + second * 1000) continue
       // On a slow machine the faults outlast the planned actions, and must not hit an idle cluster.
       const actions = isLate

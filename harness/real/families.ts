@@ -1,7 +1,7 @@
 /** The values of `--faults`. */
 import type { FaultKind } from '../../lib/faults/fault.ts'
 
-/** A run is conclusive only if the first kind of each family took effect. */
+/** The kinds of fault in each family. A run is conclusive only if the first kind of each took effect. */
 export const kindsOf = {
   kill: ['kill'],
   partition: ['partition', 'isolate', 'bridge', 'cut', 'ring'],

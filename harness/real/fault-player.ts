@@ -21,7 +21,7 @@ const overtimeMsMax = 60_000
 const pollMs = 20
 
 export class FaultPlayer {
-  /** In the order in which they ended, including those that hit no member. */
+  /** The injected faults in the order in which they ended, including those that hit no member. */
   readonly strikes: Injection[] = []
   readonly misses: Miss[] = []
   /** The faults that could not be injected. */

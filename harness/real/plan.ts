@@ -50,7 +50,7 @@ const overlappingMs = 3_500
 /** The usual duration of a sequence on an idle machine. */
 const sequenceMs = 2_050
 const randomFaultsMin = 2
-/** A shorter pause would end before a poll of the member has timed out. */
+/** The shortest random fault. A shorter pause would end before a poll of the member has timed out. */
 const randomMsMin = 700
 
 /** The time that the first round needs. */

@@ -48,8 +48,8 @@ const waitMsMax = 60_000
 const pollMs = 100
 const inspectEveryMsMin = 2_000
 const inspectionShareMax = 0.04
-/** The history is kept in memory, so clients pause to stay below this number of requests. */
-const turnsMax = 150_000
+/** The history is kept in memory, so clients pause to stay below this number of iterations. */
+const iterationsMax = 150_000
 const logLinesMax = 40
 
 /** @throws CliError E_NOT_READY if some member does not follow a leader before the first fault */
@@ -126,7 +126,7 @@ async function record({ clock, random }: CheckPlatform, subject: Subject, sample
   const { members, isShared } = subject
   const { clients, timeMs } = plan
   const prefix = `/skedia/check/${uuid(random).slice(0, 8)}/`
-  const pauseMs = Math.max(15, ((clients + members.length) * timeMs) / turnsMax)
+  const pauseMs = Math.max(15, ((clients + members.length) * timeMs) / iterationsMax)
   const workload = new Workload({
     clock,
     random: seededRandom(BigInt(plan.seed)),

@@ -43,7 +43,7 @@ const paddingEntries = 50
 const paddingEveryMs = 4
 const probeEveryMs = 50
 const patientWriteMs = 5_000
-/** Each write with an unknown outcome slows the search for a linearization. */
+/** The most probes of each kind. Each write with an unknown outcome slows the search for a linearization. */
 const probesMax = { read: 100, write: 6 }
 
 /** The members did not reach the state that the next step needs. */
@@ -60,7 +60,7 @@ export class SequenceRun {
   constructor(parts: SequenceParts) {
     this.members = parts.subject.members
     this.#parts = parts
-    // A member that was slow to answer the last poll must be hit too.
+    // Resolve every name to itself, because a member that was slow to answer the last poll must be hit too.
     this.#nemesis = new Nemesis({ ...parts, target: { ...parts.target, resolve: async (name) => [name] } })
     this.#endMs = parts.clock.monotonicMs() + sequenceMsMax
   }
@@ -187,8 +187,8 @@ export class SequenceRun {
   }
 
   /**
-   * Returns the term of `leader`. All members but `stale` are still in that term, so the writes that have
-   * been acknowledged so far come from no later leader.
+   * Checks that `stale` lags, and that all other members are still in the term of `leader`, which it returns.
+   * The writes that have been acknowledged so far then come from no later leader.
    */
   async confirmLag(stale: string, leader: string): Promise<number> {
     const ask = (member: string) =>

@@ -1,7 +1,7 @@
 /**
- * Faults that overlap in the order which a textbook bug of Raft needs. A dozen random faults rarely do. Each
- * step waits for a state of the members instead of a time, so the order also holds on a busy machine.
- * Sections are those of the Raft paper.
+ * Faults that overlap in the order that triggers a textbook bug of Raft, which random faults rarely hit. Each
+ * step waits for a state of the members instead of a time, so the order also holds on a busy machine. Numbers
+ * in parentheses are sections of the Raft paper.
  */
 import type { UntimedFault } from '../../lib/faults/fault.ts'
 import type { Roles, Sequence, SequenceRun } from './sequence-run.ts'
@@ -42,7 +42,7 @@ export const sequences: readonly Sequence[] = [
   { title: 'a leader hears nothing, and later needs a snapshot', needs: ['partition'], play: deafenLeader },
 ]
 
-/** Finds a write that is acknowledged without a sync. Any member that kept its power could pass it on. */
+/** Finds a write that is acknowledged without an fsync. All members lose power, or one could supply it. */
 async function cutAllPower(run: SequenceRun, { leader }: Roles): Promise<void> {
   await run.write(leader)
   const restore = await run.inject(...run.members.map((target) => ({ kind: 'power-cut', target }) as const))
@@ -108,7 +108,7 @@ async function restartVoter(run: SequenceRun, { leader, follower, others }: Role
 async function killDuringSync(run: SequenceRun, roles: Roles, victims: readonly string[]): Promise<void> {
   const { leader, others } = roles
   const [survivor = leader] = [leader, ...others].filter((member) => !victims.includes(member))
-  // A cut would not make the follower lag for good, because TCP delivers a leader's data after its death.
+  // Kill the follower. After a mere cut, TCP could still deliver the leader's data once the leader is dead.
   const rejoin = await run.kill([roles.follower])
   const speedUp = await run.inject(
     ...victims.map((target) => ({ kind: 'slow-disk', target, delayMs: 300 }) as const),

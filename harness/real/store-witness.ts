@@ -1,5 +1,5 @@
 /**
- * Follows the store of a running cluster, to give a check of the API a reference that no apiserver supplies.
+ * Watches the store of a running cluster directly, so that a check of the API need not trust an apiserver.
  */
 import { ObjectLog } from '../../lib/client/model/object-log.ts'
 import { messageOf } from '../../lib/platform/assert.ts'

@@ -11,10 +11,13 @@ const valueLengthMax = 200
 /** Fields that a report omits, because they repeat the object's name or change with every write. */
 const omittedPaths =
   /^(apiVersion|kind|metadata\.(name|namespace|resourceVersion|managedFields))$|\.conditions\[[^\]]*\]\.(type|last\w+Time)$/
-/** Tools such as kubectl keep a copy of the whole Secret in an annotation. */
+/** The fields of a Secret to hide. Tools such as kubectl copy the whole Secret into an annotation. */
 const secretPaths = /^(data|stringData|metadata\.annotations)\.(?!kubernetes\.io\/service-account\.)/
 
-/** An absent object is undefined. The values of a Secret are hidden, but their changes are listed. */
+/**
+ * Describes one change. `before` is undefined for a creation, and `after` for a removal from the store. The
+ * verb `deletes` only sets the deletionTimestamp. A Secret's changed fields are listed, without values.
+ */
 export function differenceOf(
   kind: string,
   before: unknown,
@@ -41,7 +44,7 @@ export function isSecret(kind: string, path: string): boolean {
   return kind === 'Secret' && secretPaths.test(path)
 }
 
-/** A long value is shown from just before the place where it departs from the other one. */
+/** Shortens a long `value` to the part that begins just before its first difference from `other`. */
 function excerptOf(value: string, other = ''): string {
   let same = 0
   while (value.length > valueLengthMax && same < value.length && value[same] === other[same]) same += 1
@@ -58,7 +61,7 @@ function leavesOf(value: unknown, path: string): readonly (readonly [path: strin
   return Object.entries(value).flatMap(([key, item]) => leavesOf(item, path ? `${path}.${key}` : key))
 }
 
-/** `body` is an object, a patch, an Eviction or the options of a deletion. */
+/** The preconditions in a request's `body`: an object, a patch, an Eviction or the options of a deletion. */
 export function preconditionsOf(body: unknown): readonly string[] {
   if (isArray(body))
     return body
@@ -81,8 +84,9 @@ export function isResourceOf(kind: string, resource: string): boolean {
 }
 
 /**
- * A message names its subject as `Pod default/web` or by its path, and may name others without their kind.
- * The suspect write is the subject's change in the instant of the violation.
+ * Finds the objects that a violation concerns, from the words of its message. The message names its subject
+ * as `Pod default/web` or by its URL path, and may name other objects without their kind. Unless the
+ * violation has a revision, the suspect write is the subject's change at the instant of the violation.
  */
 export function objectsOf(
   { message, atMs, revision }: Pick<Violation, 'message' | 'atMs' | 'revision'>,

@@ -1,12 +1,12 @@
 /** What each checker demands, for the reader of a report. The rule of a component is in its invariant. */
 import { invariants } from '../checkers/invariants/catalog.ts'
 
-/** A violation is labelled with what went wrong, where the checker's name would claim the opposite. */
+/** The title of a violation. The checker's name `linearizable` would claim the opposite of what happened. */
 export function titleOf(checker: string): string {
   return checker === 'linearizable' ? 'not linearizable' : checker
 }
 
-/** The rule of a component that has work left says more than that of the wait for it. */
+/** If a wait timed out because `component` had work left, that component's rule replaces the checker's. */
 export function ruleOf(checker: string, component: string = checker): string | undefined {
   return invariants[component]?.rule ?? rules.get(checker)
 }

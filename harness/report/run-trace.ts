@@ -100,7 +100,7 @@ function spanOf(injection: Injection, { record, endMs: runEndMs, scenario, verdi
   const { fault, targets, startMs, endMs } = injection
   const isActive = endMs === runEndMs
   const timed = `${describeFault(injection)}${isActive ? '' : ` for ${Math.round(endMs - startMs)} ms`}`
-  // A simulation has no evidence beyond the injection itself, and that of an application is in its notes.
+  // A simulation has no evidence beyond the injection, and an application's run has its evidence in notes.
   const hasEvidence = !isActive && scenario === undefined && verdict.coverage === undefined
   return {
     kind: fault.kind,
@@ -139,7 +139,7 @@ function findingOf(
   { atMs, checker, message, stack, operations, lacking, component, entries = [] }: Violation,
   calls: readonly Call[],
 ): Finding {
-  // A task's error names no operation. The likely causes are those without an outcome, and the last one.
+  // A task's error names no operation, so suspect the task's operations that did not succeed, and its last.
   const own = checker === 'client' ? [...calls.keys()].filter((id) => calls[id]?.client === 'task') : []
   const suspects = own.filter((id) => calls[id]?.outcome !== 'ok' || id === own.at(-1)).slice(-5)
   return {

@@ -144,8 +144,8 @@ function counting({ confStates }: Observation, act: (configuration: Configuratio
 }
 
 /**
- * The model installs a snapshot only when an action needs it: a vote that was cast before may reach the disk
- * after it.
+ * Tries `act`, and if the model forbids it, tries again after installing the member's snapshot. The snapshot
+ * comes second because a vote that was cast before the snapshot may reach the disk after it.
  */
 function orAfterSnapshot(state: State, seen: Observation, act: (state: State) => Next): Next {
   const next = act(state)

@@ -56,8 +56,9 @@ export interface AuditOptions {
   /** Whether only audited clients write the object, so that each of its changes needs a cause. */
   readonly isClosed: (change: ObjectChange) => boolean
   /**
-   * Set if a response can arrive before the log has its change. Checks then wait for `stop`. The returned
-   * function must by then give a bound on the store's revision at the time of this call.
+   * Set if a response can arrive before the log has its change, so that checks must wait for `stop`. Each
+   * call returns a function, which after `stop` gives a bound on the store's revision at the time of that
+   * call.
    */
   readonly laterCeiling?: () => () => number
 }
@@ -66,7 +67,7 @@ export interface AuditOptions {
 interface OpenWrite {
   readonly write: Write
   window: Window
-  /** The change that no other request can have made. */
+  /** The write's change, once one is found that no other request can have made. */
   effect: ObjectChange | undefined
 }
 
@@ -111,7 +112,7 @@ export class Audit {
   }
 
   /**
-   * Returns a function that runs the checks deferred so far. Call it when the log has reached the present.
+   * Returns a function that runs the checks deferred so far. Call that function once the log has caught up.
    */
   stop(): () => void {
     const checks = this.#deferred.splice(0)

@@ -17,7 +17,7 @@ import type { Selection } from '../../../lib/client/model/read-model.ts'
 /** A description of what is wrong, or undefined. */
 export type Problem = string | undefined
 
-/** The store's revision when a request was sent, and a bound on it when the response arrived. */
+/** `floor` is the store's revision when a request was sent. `ceiling` bounds it when the response arrived. */
 export interface Window {
   readonly floor: number
   readonly ceiling: number

@@ -1,6 +1,6 @@
 /**
- * Compares writes with the model in `write-model.ts`. A write is atomic: its response and its effect must be
- * the model's for one state that the object had while the request was in flight.
+ * Compares writes with `lib/client/model/write-model.ts`. A write is atomic: its response and its effect must
+ * be the model's for one state that the object had while the request was in flight.
  */
 import { termRecordOf } from '../../../lib/api/coordination/leader-term.ts'
 import { leases } from '../../../lib/api/coordination/lease.ts'
@@ -45,7 +45,7 @@ export function explains(objects: ObjectLog, write: Write, { key, before, after 
   )
     return false
   return stepsOf(write, name).some((step) => {
-    // The resourceVersion of a precondition is that of the pod before it was marked.
+    // A precondition names the pod's resourceVersion from before the marking, so the removal ignores it.
     const preconditions = { uid: step.options.preconditions?.uid }
     const rest = isAboutToBeRemoved(before) ? { ...step, options: { ...step.options, preconditions } } : step
     const effect = attempt(rest, before, after)
@@ -102,7 +102,7 @@ export function refusalProblem(objects: ObjectLog, write: Write, window: Window,
   if (!isAboutObject || write.verb === 'deletecollection') return undefined
   // An eviction takes several steps, between which the pod can change.
   if (isComposite(write) && states.length > 1) return undefined
-  // A request with several faults may be refused for any of them.
+  // A request with several errors may be refused for any of them, so only "not found" must agree.
   const isRight = states.some((state) => {
     const [step = write] = stepsOf(write, name)
     const effect = attempt(step, state, undefined)

@@ -11,7 +11,7 @@ import type { Candidate } from './space.ts'
 interface Kind {
   readonly firstCallMs: number
   readonly members: readonly Candidate[]
-  /** Of the selected set. The next member to use has the index `uses.length`. */
+  /** The uses of this kind in the selected set. The next member to use has the index `uses.length`. */
   readonly uses: Use[]
 }
 

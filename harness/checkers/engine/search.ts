@@ -19,7 +19,7 @@ import { TupleTable } from './tuple-table.ts'
 export interface SearchResult {
   /** A valid order. If `stuck` is set, this is the partial order that got furthest in time. */
   readonly order: readonly Placed[]
-  /** Set if there is no complete order: none has this operation and all that are due before it. */
+  /** Set if there is no complete order: no order has this operation and all that return before it. */
   readonly stuck: Candidate | undefined
   /** Whether `stuck` would have to be next after `order`. */
   readonly isLongest: boolean
@@ -38,7 +38,7 @@ type Mode = 'exact' | 'strict' | 'lenient' | 'unlimited'
 export function* findOrder(space: Space, budget: Budget, candidates = space.candidates): Task<SearchResult> {
   const exact = new Search(space, candidates, budget, 'exact')
   const running = new Set([exact])
-  // Most searches hardly backtrack, and need no help.
+  // Most searches hardly backtrack, so the approximations join only after this many turns.
   let turnsAlone = candidates.some(isPending) ? Math.ceil(candidates.length / 200) : Infinity
   for (;;) {
     for (const search of running) {
@@ -74,7 +74,7 @@ interface Node {
 /** The orders that end with one completed operation and any pending ones after it, as a queue of nodes. */
 interface Frame {
   readonly parent: Frame | undefined
-  /** What restores the parent's frontier. */
+  /** `taken` and `called` are what `Frontier.putBack` needs to restore the parent's frontier. */
   readonly taken: Link | undefined
   readonly called: number
   readonly dueMs: number

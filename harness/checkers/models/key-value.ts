@@ -20,7 +20,7 @@ export function keyValue(): CatalogModel<string, KeyValueInput, unknown> {
       if (input.type === 'get') return typeof output === 'string' ? output : ''
       return input.type === 'put' ? input.value : undefined
     },
-    // The strings with which no result of a get begins are all alike, and become null.
+    // A state that is no prefix of any result of a get can never be read, so all such states become null.
     simplify: (operations) => {
       const results = operations
         .flatMap(({ input, output }) => (isReadOnly(input) ? `${output ?? ''}` : []))

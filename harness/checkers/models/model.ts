@@ -28,7 +28,7 @@ export interface Model<State, Input, Output> {
 export type Decision = { readonly order: readonly Timed[] } | Conflict
 
 export interface Conflict {
-  /** No valid order has all the completed ones of these, whichever of the other operations it has. */
+  /** No valid order has all the completed operations of this list, whichever other operations it has. */
   readonly conflict: readonly Timed[]
   readonly reason: string
 }
@@ -67,8 +67,8 @@ export interface Problem<State = unknown, Input = unknown> {
   readonly model: Model<State, Input, unknown>
   readonly operations: readonly (Exchange<Input> & {
     /**
-     * Such an operation takes effect in its interval, or never. An operation that ends before its call is
-     * left out.
+     * An optional operation takes effect in its interval, or never. It is left out if its `returnMs` is
+     * before its `callMs`.
      */
     readonly isOptional?: boolean
     /** Equal for equal inputs and outputs, which saves comparing those. */

@@ -58,7 +58,7 @@ export function decideLists(transactions: readonly Transaction[]): Decision | un
   for (const list of lists) addDependencies(graph, list)
   addRealTime(graph, [...proofs.keys()], isCompleted)
   const { order, cycle } = sortOrFindCycle(graph)
-  // Without the lists that repeat an element, a cycle is still a conflict, but an order may be wrong.
+  // Lists that repeat an element were left out. A cycle is then still a conflict, but an order may be wrong.
   if (order)
     return lists.length < found.length
       ? undefined

@@ -65,7 +65,7 @@ export function decideQueue({ enqueues, dequeues, empty, pending }: QueueHistory
   const sequence = 'conflict' in instants ? instants : sequenceOf([...passages, ...instants])
   if (!('conflict' in sequence))
     return unique.length === enqueues.size ? { order: orderOfPairs(sequence) } : undefined
-  // A value that nobody received stays only because the earlier ones need all pending dequeues.
+  // A value that nobody received stays only because earlier ones use up the pending dequeues, so name those.
   const named = new Set(sequence.conflict)
   const rivals = unreceived.slice(0, unreceived.findLastIndex((enqueue) => named.has(enqueue)) + 1)
   return conflictOf(sequence.reason, [...rivals.slice(0, pending.length), ...named])

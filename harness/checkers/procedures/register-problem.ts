@@ -24,7 +24,7 @@ interface Move {
 
 const none = -1
 
-/** A state is the number of its value, plus the reads that are left times the count of such numbers. */
+/** A state is `value + readsLeft * valueCount`, where `value` is the number of the register's value. */
 export function registerProblem(accesses: readonly Access[], initial: ValueKey): Problem<number, Move> {
   const sources = sourcesOf(accesses, initial)
   const returnOf = deadlinesOf(accesses, sources)

@@ -13,11 +13,11 @@ export interface KnownBug {
   /** The published report: a GitHub issue or a Jira key. */
   readonly report: string
   readonly mistake: string
-  /** The workload that shows it. */
+  /** The workload that shows the bug. */
   readonly steps: readonly [Spec, ...(Spec | 'delete')[]]
-  /** The title of the problem that counts as finding it. */
+  /** The title of the problem that counts as finding the bug. */
   readonly problem: string
-  /** A perturbation that shows it, `none` if it needs no fault, or `missed` if the search cannot find it. */
+  /** A perturbation that shows the bug, `none` if it needs no fault, or `missed` if the search fails. */
   readonly fault: string
   readonly watches: readonly Kind[]
   readonly reconcile: Reconcile

@@ -15,7 +15,8 @@ export interface Outline {
   /** Made and undone in a scenario of their own, without faults. */
   readonly metadataChanges?: readonly SampleChange[]
   /**
-   * Tested like `metadataChanges`. To ignore one is a bug if the controller acts on it in a fresh cluster.
+   * The changes on which the controller did not act. They are tested like `metadataChanges`, because ignoring
+   * one is a bug if the controller acts on the same value in a fresh cluster.
    */
   readonly ignoredChanges?: readonly SampleChange[]
   /** Keeps the pods of Jobs from completing. */

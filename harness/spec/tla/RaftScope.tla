@@ -1,6 +1,6 @@
 ----------------------------- MODULE RaftScope -----------------------------
 (***************************************************************************)
-(* All behaviours of Raft.tla within bounds. scopes.ts has their values.   *)
+(* All behaviours of Raft.tla within the bounds of test/tlc/scopes.ts.     *)
 (***************************************************************************)
 EXTENDS Raft, TLC
 
