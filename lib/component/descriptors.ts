@@ -1,4 +1,4 @@
-/** A process without a free file descriptor keeps its connections, so only it can tell. */
+/** Detects a lack of file descriptors. Open connections keep working, so only the process itself can tell. */
 import { codeOf } from '../platform/assert.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { Problem } from './problem.ts'

@@ -27,7 +27,7 @@ export function addFeatureFlags(command: Command): Command {
   )
 }
 
-/** A command that starts a whole cluster has `--kubernetes-version`. */
+/** `flag` defaults to the spelling of the commands that start a whole cluster. */
 export function addVersionFlags(command: Command, flag = '--kubernetes-version'): Command {
   return command
     .option(

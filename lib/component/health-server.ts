@@ -22,7 +22,7 @@ export interface HealthSource {
   readonly name: string
   /** Addresses that may read metrics and status; undefined: all. */
   readonly detailClients?: readonly string[] | undefined
-  /** Without a response from this, a process that answers is healthy. */
+  /** Overrides the response to these paths. By default, a process that answers is healthy. */
   probe?(path: '/healthz' | '/livez'): HttpResponse | undefined
   isReady(): boolean
   /** Undefined for components without leader election. */

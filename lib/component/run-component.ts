@@ -34,9 +34,9 @@ export interface ComponentRun {
   readonly name: string
   readonly flags: ComponentFlags
   readonly start: (platform: ComponentPlatform) => Promise<RunningComponent>
-  /** Faults can also impair the disk and the clock of a store member. Of others, only the network. */
+  /** Faults can impair a store member's network, disk and clock, but only the network of other processes. */
   readonly isMember?: boolean
-  /** What the metrics address also serves. */
+  /** Fixed texts, by path, that the metrics address also serves. */
   readonly pages?: Parameters<typeof listenMetrics>[2]
 }
 

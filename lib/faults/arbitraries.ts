@@ -202,7 +202,7 @@ function effectsOf(
   { members, apiservers = [] }: Pick<ScheduleOptions, 'members' | 'apiservers'>,
 ): fc.Arbitrary<FaultEffect> {
   const valuesOf = (name: string, { samples }: Parameter<unknown>): fc.Arbitrary<unknown> => {
-    // These two depend on the cluster.
+    // The values of `size` and `to` depend on the cluster.
     if (name === 'size') return fc.integer({ min: 1, max: Math.max(1, Math.floor(members.length / 2)) })
     return fc.constantFrom(...samples, ...(name === 'to' ? [...members, ...apiservers] : []))
   }

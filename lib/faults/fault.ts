@@ -16,7 +16,7 @@ export const roles: readonly ProcessOrRole[] = [
   'follower',
   'other-follower',
   'members',
-  // The first one that has no fault.
+  // The first apiserver that has no fault.
   'apiserver',
   // The replicas that hold the Leases, and those that wait for them.
   'lease-holders',

@@ -62,7 +62,7 @@ export class Nemesis {
       played.push({ fault, ended })
     }
     if ('endMs' in pace) await this.#wait(pace.endMs + 1)
-    // A trigger may never fire.
+    // A trigger may never fire, so the faults that wait for one are not awaited.
     await Promise.all(played.flatMap(({ fault, ended }) => (fault.when && target.untilTrigger ? [] : ended)))
     if (errors.length > 0) throw errors[0]
   }

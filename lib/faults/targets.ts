@@ -40,7 +40,7 @@ export function resolveTargets(
       const reason = `there is no ${what}: ${states.join(', ')}`
       throw new FaultRefused('E_NO_LEADER', `cannot ${verb} the ${target}`, reason)
     }
-    // This role counts from the first follower.
+    // `other-follower` is the second of all followers, including those that earlier targets have taken.
     const chosen = target === 'other-follower' ? candidatesOf(replicas, verb, target) : found
     names.push(...chosen)
     for (const name of chosen) taken.add(name)

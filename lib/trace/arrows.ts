@@ -13,7 +13,7 @@ export interface Arrow {
   readonly fate: 'arrived' | 'lost' | 'unknown'
 }
 
-/** A younger message at the end of a complete record may be in flight. */
+/** A message that was sent less than this long before the end of a complete record may be in flight. */
 const flightMsMax = 50
 /** The clocks of two hosts can differ by enough that a message seems to arrive before it was sent. */
 const skewMsMax = 250

@@ -25,7 +25,10 @@ export interface Origin {
   readonly process: string
 }
 
-/** One turn of a Raft member: what it received, what it sent, and its state afterwards. */
+/**
+ * One turn of a Raft member, in which it handles a batch of input: what it received, what it sent, and its
+ * state afterwards.
+ */
 export interface RaftTurn {
   readonly type: 'raft'
   /** Peers that do not know the member's name yet call it by this id. */
@@ -37,7 +40,7 @@ export interface RaftTurn {
   readonly state: MemberState
   /** The time since the last message from the leader that it followed before this turn. */
   readonly silentMs?: number | undefined
-  /** It may now serve reads at `index`. A leader names the peers that confirmed its leadership for them. */
+  /** The member may now serve reads at `index`. A leader names the peers that confirmed its leadership. */
   readonly read?: { readonly index: number; readonly confirmedBy?: readonly string[] | undefined } | undefined
   /** The turns of a fruitless election that were left out before this one. */
   readonly omitted?: number | undefined
@@ -69,16 +72,16 @@ export interface Message {
   readonly type: string
   readonly peer: string
   readonly term: number
-  /** The last entry that it carries, acknowledges or refers to. */
+  /** The last entry that the message carries, acknowledges or refers to. */
   readonly index?: number
-  /** In a request for a vote, the term of that entry. */
+  /** In a request for a vote, the term of the entry at `index`. */
   readonly logTerm?: number
-  /** In an append, the term of the entry before those that it carries. */
+  /** In an append, the term of the entry before those that the message carries. */
   readonly prevTerm?: number
-  /** The number of entries that it carries. */
+  /** The number of entries in the message. */
   readonly count?: number
   readonly isGranted?: boolean
-  /** Tells it from similar messages. */
+  /** Distinguishes the message from others whose remaining fields are equal. */
   readonly tag?: string
 }
 

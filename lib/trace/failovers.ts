@@ -34,7 +34,7 @@ const injectionMsMax = 3_000
 export const flightMsMax = 200
 /** Without a known client, a write that comes later than this was not waiting for the election. */
 const retryMsMax = 1_000
-/** A shorter wait counts as part of the election, unless a majority of the members was not running. */
+/** A shorter wait for a quorum counts as part of the election, unless a majority was not running. */
 const quorumLossMsMin = 1_000
 
 /** By the time of their election. The first election after a start is no failover. */

@@ -9,7 +9,7 @@ export type Severity = 'error' | 'warning' | 'info'
 export interface ReadLine {
   /** Undefined if the line names no level, like a line of a stack trace. */
   readonly severity: Severity | undefined
-  /** Without the line's own timestamp. Of a JSON line, its level and message. */
+  /** The line without its timestamp. For a JSON line, only its level and message. */
   readonly text: string
   /** The other fields of a JSON line, as `key=value`. */
   readonly fields: string

@@ -8,7 +8,7 @@ export type Change = ObjectEvent & Origin
 
 const involvedMax = 12
 const fieldsPerSentence = 4
-/** The first pattern that a path matches is its rank in a sentence. */
+/** A sentence names the most telling fields first. A field's rank is that of the first pattern it matches. */
 const tellingPaths = [
   /deletionTimestamp|ownerReferences.*(kind|name)$|finalizers|^spec\.(replicas|nodeName)$/,
   /phase$|\[Ready\]\.status|conditions\.ready$/,
@@ -82,7 +82,7 @@ export function involvedObjects(changes: readonly Change[], named: readonly stri
   return all.filter((object) => kept.includes(object))
 }
 
-/** The name and labels that an object has ever had, and those that it has referred to. */
+/** `has` is every name and label that an object has had, and `wants` every one that it has referred to. */
 interface Links {
   readonly namespace: string
   readonly has: Set<string>

@@ -19,7 +19,7 @@ export interface Situation extends RaftTurn, Origin {
   readonly isContinuous: boolean
   /** By peer, the latest request for a vote. */
   readonly requests: ReadonlyMap<string, Message>
-  /** The responses that have granted it a vote or a pre-vote, with those of this turn. */
+  /** The responses that have granted the member a vote or a pre-vote, including those of this turn. */
   readonly grants: readonly Message[]
 }
 

@@ -20,7 +20,7 @@ export function recordMeasurement(files: Files, directory: string, event: Measur
   try {
     files.write(`${directory}/${event.process}.jsonl`, `\n${JSON.stringify(event)}`, { append: true })
   } catch (error) {
-    // The dashboard then shows what the processes have recorded.
+    // Without the measurement, the dashboard still shows what the processes have recorded.
     if (!(error instanceof FilesError)) throw error
   }
 }
@@ -31,7 +31,7 @@ export function readRecords(files: Files, directory: string): readonly TraceEven
   const events = lines.filter((line) => line.type !== 'rotated' && line.type !== 'checked')
   const gaps = lines.flatMap(({ type, process, atMs: endMs }): TraceEvent | [] => {
     if (type !== 'rotated' || events.some(({ atMs }) => atMs === endMs)) return []
-    // The supervisor records the status of the other processes.
+    // The supervisor records the status of a process, so a status does not show that the process recorded.
     const last = events.findLast(
       (event) => event.atMs < endMs && event.process === process && event.type !== 'status',
     )

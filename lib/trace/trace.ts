@@ -4,7 +4,7 @@ import type { TraceEvent } from './events.ts'
 export interface Trace extends EventRecord {
   /** Processes that are in no group but have events get a lane too. */
   readonly groups: readonly Group[]
-  /** In addition to those that a supervisor has recorded as events. */
+  /** The faults other than those that a supervisor has recorded as events. */
   readonly faults: readonly FaultSpan[]
   /** The id of an operation is its index. */
   readonly calls: readonly Call[]
@@ -45,7 +45,7 @@ export interface FaultSpan {
 
 /** An operation of a client. */
 export interface Call {
-  /** Empty if it belongs only in the latency plot. */
+  /** Empty if the operation belongs only in the latency plot. */
   readonly client: string
   readonly callMs: number
   /** Absent if it never returned. */
@@ -99,7 +99,7 @@ export interface Report {
   readonly summary: string
   readonly commands: readonly string[]
   readonly warnings: readonly string[]
-  /** What the run did to the processes that no step shows. */
+  /** A sentence on the conditions of the run that no step shows. */
   readonly setting?: string | undefined
   /** How to read the texts of operations. */
   readonly notation?: string | undefined

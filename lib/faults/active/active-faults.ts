@@ -50,7 +50,7 @@ export interface FaultDriver {
 /** The beginning or the end of a fault. */
 export interface FaultChange extends Outcome {
   readonly fault: ActiveFault
-  /** How long ago it was observed. Unlike a time, this means the same on the caller's clock. */
+  /** How long ago the change was observed. Unlike a time, an age means the same on the caller's clock. */
   readonly agoMs: number
   /** Only for a beginning: the wall time just before the fault's first effect. */
   readonly atMs?: number
@@ -108,7 +108,7 @@ export class ActiveFaults {
     })
   }
 
-  /** Ends the selected faults at one instant. If that fails, all of them stay. @returns them */
+  /** Ends the selected faults at one instant, and returns them. If that fails, all of them stay. */
   end(isSelected: (fault: ActiveFault) => boolean): Promise<readonly ActiveFault[]> {
     return this.endSelection((active) => active.filter(isSelected))
   }
@@ -275,7 +275,7 @@ export class ActiveFaults {
     const impairments = this.impairments()
     for (const [id, timer] of this.#expiries)
       if (!impairments.some((one) => one.id === id) && this.#expiries.delete(id)) timer.cancel()
-    // If the driver cannot end it, an expired impairment stays in `status`, and `heal` shows the error.
+    // An expired impairment that the driver cannot end stays in `status`, and `heal` shows the error.
     const expire = (id: number) => void Promise.allSettled([this.end((one) => one.id === id)])
     for (const { id, forMs } of impairments)
       if (forMs && !this.#expiries.has(id))

@@ -51,7 +51,7 @@ export function isOnNode(process: string): boolean {
   return isOfKind(process, 'kubelet', 'proxy')
 }
 
-/** A kubelet has the name of its node and machine, which a message must not seem to mean. */
+/** Spells out a kubelet, whose name alone could be read as that of its node or machine. */
 export function describeProcess(name: string): string {
   return processKindOf(name) === 'kubelet' ? `the kubelet of ${name}` : name
 }

@@ -18,7 +18,7 @@ const lookupTimeoutMs = 1_000
 
 /**
  * The `uid` of a pod or claim. A node may still have a former pod or volume of that name, so the API decides.
- * While the API is down, `guess` decides. By default that gives the name, which a simulated kubelet accepts.
+ * While the API is down, `guess` decides. Its default returns the name, which a simulated kubelet accepts.
  */
 export async function lookUpUid(
   clock: Clock,

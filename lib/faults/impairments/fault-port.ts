@@ -23,7 +23,7 @@ export interface FaultPortRequest {
   /** By name, the `host:port` of each process that the receiver dials. */
   readonly peers: Readonly<Record<string, string>>
   readonly impairments: readonly ActiveImpairment[]
-  /** Its machine is cut off, so it must not serve the clients that have no fault port either. */
+  /** The receiver's machine is cut off, so the receiver must not serve even clients without a fault port. */
   readonly isIsolated?: boolean
   /** As for `POST /cut`, until the next request. */
   readonly isolation?: Isolation
@@ -55,7 +55,7 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
   readonly #gate: LinkGate
   /** Set between `POST /cut` and `POST /heal`. */
   #isolation: Isolation | undefined
-  /** That of the latest `POST /impair`. */
+  /** The isolation in the latest `POST /impair`. */
   #listedIsolation: Isolation | undefined
   /** The syncs that wait for a hung disk. */
   readonly #hung: (() => void)[] = []

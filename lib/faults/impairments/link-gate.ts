@@ -28,7 +28,8 @@ export class LinkGate {
 
   /** Releases the held events of the links that are no longer cut, in order. */
   set(isCut: (remote: Remote, direction: Direction) => boolean): void {
-    // The old state applies until the end, so that what a released event causes cannot overtake a held one.
+    // `#isCut` changes last, so that what a released event causes cannot overtake an event that is still
+    // held.
     for (const held of this.#held) {
       if (isCut(held.remote, held.direction)) continue
       this.#held.delete(held)

@@ -59,7 +59,7 @@ export class PortSender {
     await Promise.all(sending)
   }
 
-  /** Sends the share unless the process has acknowledged it. @returns whether it has now */
+  /** Sends the share unless the process has acknowledged it. @returns whether it is now acknowledged */
   async confirm(process: string): Promise<boolean> {
     const port = this.#ports.get(process)
     if (port && !port.isAcknowledged) await this.#enqueue(process, port)

@@ -8,7 +8,7 @@ import { type Call, isOnOtherKey, nameOfCall } from '../trace.ts'
 import { clipped } from '../wording.ts'
 import { Bar, characterWidth, extentOf, type LayerProps } from './scale.tsx'
 
-/** With more in view, operations have no labels and cannot be selected. */
+/** If more operations than this are in view, they have no labels and cannot be selected. */
 const barsMax = 400
 export const callKinds = ['read', 'write', 'failed', 'unknown', 'diverged', 'lost'] as const
 type CallKind = (typeof callKinds)[number]

@@ -8,7 +8,7 @@ import { counted } from '../wording.ts'
 import { termClass } from './members.tsx'
 import { Bar, characterWidth, type LayerProps } from './scale.tsx'
 
-/** With more in view, the arrows would cover each other. */
+/** The width that each arrow in view needs, so that the arrows do not cover each other. */
 const pixelsPerArrow = 7
 const dotsMax = 400
 const titles: Readonly<Record<string, string>> = {

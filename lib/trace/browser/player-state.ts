@@ -26,12 +26,12 @@ export interface Scene {
   readonly diverged: ReadonlySet<number>
   readonly changes: readonly Change[]
   readonly layout: Layout
-  /** Nothing is known outside it. */
+  /** The period about which the trace knows anything. */
   readonly known: Span
 }
 
 export interface PlayerState extends Scene {
-  /** Without the routine ones, unless `isDetailed`. */
+  /** `allSteps` without the routine ones, unless `isDetailed`. */
   readonly steps: readonly Step[]
   /** Undefined while the player follows the present, or shows the whole of a run without a violation. */
   readonly step: Step | undefined
@@ -42,7 +42,7 @@ export interface PlayerState extends Scene {
   readonly isFollowing: boolean
   readonly isDetailed: boolean
   readonly isPlaying: boolean
-  /** Without a `view`, the present one follows the step. */
+  /** Without a `view`, the current view moves to follow the step. */
   select(step: Step | undefined, view?: Span): void
   move(direction: 1 | -1): void
   open(failover: Failover): void
@@ -163,7 +163,7 @@ function indexOf(steps: readonly Step[], step: Step): number {
   return index >= 0 ? index : steps.findLastIndex(({ atMs }) => atMs <= step.atMs) + 0.5
 }
 
-/** The other ends of a step's messages, or the start of its operation. */
+/** The times to keep in view with a step: the ends of its messages, or the start of its operation. */
 function timesOf({ arrows, trace }: Scene, { event, call = -1 }: Step): readonly number[] {
   const own = arrows.filter(({ sender, receiver }) => event && (sender === event || receiver === event))
   const ends = own.flatMap(({ sender, receiver }) =>

@@ -16,7 +16,7 @@ interface Props {
   readonly player: PlayerState
 }
 
-/** On each side of the current step. The list follows the step, so all can be reached. */
+/** The steps listed on each side of the current one. The list follows that step, so all can be reached. */
 const listedMax = 400
 
 export function Player({ player }: Props): VNode {
