@@ -15,7 +15,7 @@ export async function serveComponentStatuses(parts: Parts, request: ResourceExch
   const { kind, info } = request
   const problems = {
     'controller-manager': await leaseProblem(parts, 'kube-controller-manager'),
-    // The reads of the Leases have succeeded.
+    // The store is healthy if the Leases of the other two components can be read from it.
     'etcd-0': undefined,
     scheduler: await leaseProblem(parts, 'kube-scheduler'),
   }

@@ -120,7 +120,7 @@ export interface Apiserver extends Component {
   readonly addresses: readonly Address[]
   /** Whether `/readyz` passes. */
   isReady(): boolean
-  /** Why it cannot serve although it runs, if it cannot. */
+  /** Why the apiserver cannot serve although it is running, or undefined if it can. */
   stall(): string | undefined
   /** True while requests arrive faster than they are served. */
   isOverloaded(): boolean

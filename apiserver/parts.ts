@@ -48,7 +48,7 @@ export interface Parts {
   readonly rbac: RbacAuthorizer
   readonly authorizer: Authorizer
   readonly readiness: Readiness
-  /** What the identity Leases of the running apiservers last said. */
+  /** Whether all running apiservers can fence a leader's writes, according to their identity Leases. */
   readonly peers: { canAllFence: boolean }
   readonly health: HealthRecord
 }

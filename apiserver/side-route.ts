@@ -54,7 +54,8 @@ export function withOffloading(parts: Parts, side: SideServer, main: Route): Rou
     const onCost = reason ? undefined : cel.listener(info)
     const here = extend(exchange, { http: { ...http, body: sourceOf(body) }, prefetched, onCost })
     if (info.verb !== 'deletecollection') return await main(here)
-    // To list the collection, the side server would need a second copy of all objects of the kind.
+    // The collection is listed here, because the side server would need a second copy of all objects of the
+    // kind. Only the large objects are deleted there.
     const deleteAside: Exchange['deleteAside'] = async (object) => {
       if (!isLarge(object)) return undefined
       offloaded.add(1, { reason: 'object' })

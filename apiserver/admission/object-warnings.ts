@@ -1,6 +1,6 @@
 /**
- * Warns about unsupported fields (`api/gaps`) and misleading values. Never rejects a request. An update gets
- * only the warnings that it introduces.
+ * Warns about unsupported fields (`lib/api/gaps.ts`) and misleading values. Never rejects a request. An
+ * update gets only the warnings that it introduces.
  */
 import { podIn, podWarnings } from '../../lib/api/core/pod-warnings.ts'
 import type { Features } from '../../lib/api/features.ts'

@@ -34,9 +34,9 @@ export interface Attributes<T = KubeObject> {
   readonly deleteOptions?: JsonObject
   /** Receives the cost of the CEL expressions evaluated for this request. */
   readonly onCost?: CostListener | undefined
-  /** A plugin that writes must make that conditional on the leader's term too. */
+  /** The term of the leader that sent the request. A plugin's own writes must be conditional on it too. */
   readonly term?: TermId | undefined
-  /** A plugin adds the objects that must still admit the write when it commits. */
+  /** A plugin adds the objects, such as the namespace, that must still admit the write when it commits. */
   readonly parents?: Parents | undefined
   /** Plugins append messages here to send them as `Warning` headers. */
   readonly warnings?: string[]
@@ -79,7 +79,7 @@ export interface Admission {
   validate(attributes: Attributes): Promise<void>
 }
 
-/** Starts timing a pass over the plugins. The result is called after each plugin. */
+/** Starts timing one run of the plugins. Call the returned function after each plugin. */
 export type PluginTimer = (
   type: 'admit' | 'validate',
   operation: Operation,

@@ -99,11 +99,11 @@ async function spendAll(
     found.push({ name, stored })
   }
   if (attributes.dryRun) return
-  // Such a create would fail in the store, and its charge would block others until the next recount.
+  // A duplicate is refused here, because its charge would block other writes until the next recount.
   const { operation, kind: subject, namespace, name: own } = attributes
   if (operation === 'CREATE' && (await lookup.storage.get(objectKey(subject, namespace, own))))
     throw alreadyExists(subject, own)
-  // So would one that must be served again, because its schema was out of date.
+  // Likewise, do not charge a request that must be served again because its CRD's schema was outdated.
   if (subject.storedForm) await attributes.parents?.confirm()
   for (const { name, stored } of found) await spend(lookup, attributes, { name, stored, charge })
 }

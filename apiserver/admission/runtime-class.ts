@@ -24,7 +24,7 @@ export function runtimeClass(lookup: Lookup): AdmissionPlugin {
         spec: withClass(attributes, spec, await classOf(lookup, attributes, spec.runtimeClassName)),
       }
     },
-    // A webhook may have changed the overhead since.
+    // Checked again, because a webhook may have changed the overhead after `mutate`.
     async validate(attributes) {
       const { runtimeClassName: name, overhead } = newPodSpec(attributes, attributes.object) ?? {}
       const expected = name ? (await classOf(lookup, attributes, name)).overhead : undefined

@@ -86,7 +86,7 @@ export class Aggregator {
   /** Keyed by `group/version`. */
   readonly #known = new Map<string, ApiState>()
   readonly #outages: Counter
-  /** Of `#known`, which `catchUp` can take ahead of the watch cache. */
+  /** The store revision of `#known`. `catchUp` can move it ahead of the watch cache's revision. */
   #revision = 0
   #cacheRevision = 0
   #version = 0

@@ -22,7 +22,7 @@ export interface AuthenticationOptions {
   readonly webhook?: (WebhookConfig & { readonly cacheTtlMs: number }) | undefined
   /** The paths that allow anonymous requests. Default: all. */
   readonly anonymousPaths?: 'all' | readonly string[] | undefined
-  /** A client certificate that names such a group is refused. */
+  /** A client certificate is refused if this returns true for one of its groups. */
   readonly isRevokedGroup?: ((group: string) => boolean) | undefined
 }
 

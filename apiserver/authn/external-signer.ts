@@ -1,6 +1,6 @@
 /**
- * Has a service on a Unix socket sign ServiceAccount tokens, so that the apiserver never holds the key
- * (KEP-740). Source: k8s.io/externaljwt apis/v1/api.proto.
+ * Delegates the signing of ServiceAccount tokens to a service on a Unix socket, so that the apiserver never
+ * holds the key (KEP-740). Source: k8s.io/externaljwt apis/v1/api.proto.
  */
 import { internalError } from '../../lib/api/meta/status.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
@@ -31,7 +31,7 @@ export const signerMethods = {
 type Method = keyof typeof signerMethods
 
 const timeoutMs = 10_000
-/** Anyone can send a token with an unknown key id. */
+/** Limits the fetches that unknown key ids cause, because anyone can send a token with such an id. */
 const refetchMsMin = 1_000
 const lifetimeSecondsMin = 600
 

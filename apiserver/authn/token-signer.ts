@@ -1,4 +1,4 @@
-/** What signs ServiceAccount tokens, and knows the keys that verify them. */
+/** The interface that signs ServiceAccount tokens and provides the keys that verify them. */
 import type { Crypto } from '../../lib/platform/crypto.ts'
 import { accountTokenMethodOf, type Claims, keyIdOf, signJwt } from '../../lib/platform/cryptography/jwt.ts'
 import type { ServiceAccountKey } from '../config.ts'
@@ -7,14 +7,14 @@ export interface VerificationKey {
   readonly id: string
   /** PEM (SPKI). */
   readonly publicKey: string
-  /** Whether OpenID discovery shows it. */
+  /** Whether OpenID discovery publishes the key. */
   readonly isListed: boolean
 }
 
 export interface TokenSigner {
   /** @throws ApiError 500 */
   sign(claims: Claims): Promise<string>
-  /** `wantedId` is the key that a token names. */
+  /** `wantedId` is the key id in a token. If no known key has it, a signer may fetch its keys again. */
   keys(wantedId?: string): Promise<readonly VerificationKey[]>
   /** @throws ApiError 500 */
   lifetimeSecondsMax(): Promise<number>

@@ -1,6 +1,6 @@
 /**
  * The Node authorizer grants a kubelet (`system:node:<name>` in `system:nodes`) the rules of the
- * `system:node` role. Access to the resources in `rulings` is limited to objects related to its node. Request
+ * `system:node` role. Access to the resources in `checks` is limited to objects related to its node. Request
  * bodies are checked by the NodeRestriction admission plugin.
  * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/node, with AuthorizeNodeWithSelectors (enabled since
  * 1.32).
@@ -73,7 +73,7 @@ const checks: Readonly<Record<string, (node: string, attributes: AccessAttribute
   'volumeattachments.storage.k8s.io': (_node, attributes) => getOfRelated(attributes),
 }
 
-/** A cache of a pure computation. */
+/** The rules of the `system:node` role, computed on first use. */
 let nodeRules: readonly PolicyRule[] | undefined
 
 /** Authorizes from the request attributes alone, without reading objects. */

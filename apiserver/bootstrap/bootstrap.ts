@@ -62,7 +62,7 @@ export async function restoreSystemObjects(parts: Parts): Promise<void> {
   const restore = async (kind: Kind, objects: readonly Named<KubeObject>[]): Promise<void> => {
     const isCached = ({ metadata }: Named<KubeObject>) =>
       parts.cachers.peek(kind, objectKey(kind, metadata.namespace, metadata.name))
-    // A read of the store would wake all of its members.
+    // Check the cache first, because a read of the store would wake all of its members.
     if (!objects.every(isCached)) await ensureAll(parts, kind, objects)
   }
   await restore(anyKind(namespaces), deletable)
@@ -88,7 +88,7 @@ async function ensureAll(
     const missing = batch.filter((object) => !stored.has(keyOf(object)))
     const wereCreated = await Promise.all(missing.map((object) => createIfMissing(parts, kind, object)))
     if (mergedField === undefined) continue
-    // Another replica is ahead. One list shows what it wrote, and costs far less than a write of each object.
+    // Another replica has created some of these. One list of them costs far less than a write of each.
     if (wereCreated.includes(false)) stored = await readStored()
     await Promise.all(
       batch.map(async (object) => {

@@ -150,9 +150,9 @@ async function liveReplicas(
 }
 
 /**
- * When each Lease was last renewed, by this replica's monotonic clock. The wall clock dates a renewal only
- * when it is first seen, and never to before the previous look. A step of the wall clock thus expires
- * nothing.
+ * Tracks when each Lease was last renewed, on this replica's monotonic clock. A renewal is dated by the wall
+ * clock only when it is first seen, and never to before the previous call of `liveAmong`. A step of the wall
+ * clock therefore expires no Lease.
  */
 export class Renewals {
   readonly #clock: Clock

@@ -8,7 +8,7 @@ function rule(verbs: string, group: string, resources: string): PolicyRule {
 const read = 'get list watch'
 const storage = 'storage.k8s.io'
 const events = rule('create patch update', '', 'events')
-/** These controllers also do the work of the CSI sidecars, and call a driver through its node's kubelet. */
+/** For the controllers that do the work of the CSI sidecars, and call a driver through its node's kubelet. */
 const callDrivers = [
   rule('create', '', 'nodes/storage'),
   rule('get', '', 'secrets'),

@@ -1,7 +1,8 @@
 /**
- * A replica's copy of a CRD can be older than a request. It must not drop or refuse a field that the current
- * schema has, so the request is served again if the store has another schema. A write learns that from its
- * transaction at no cost. A read asks the store only if it would drop a field, and a refusal always asks.
+ * A replica's copy of a CRD can be older than a request. The replica must not drop or refuse a field that the
+ * current schema has, so the request is served again if the store has another schema. A write learns that
+ * from its transaction at no cost. A read asks the store only if it would drop a field, and a refusal always
+ * asks.
  */
 import { schemaRevisionOf } from '../../lib/api/apiextensions/custom-kind.ts'
 import type { Kind } from '../../lib/api/kind.ts'
@@ -16,7 +17,7 @@ import { fromStorage } from '../registry/conversion.ts'
 import type { Parent } from '../storage/parents.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
-/** The refusals that can depend on the CRD, or on a field that it has dropped. */
+/** The errors that an outdated CRD can cause, directly or by dropping a field of the object. */
 const schemaErrorCodes = [400, 403, 405, 422]
 
 /** The request was judged by an earlier CRD, and must be served again. */
@@ -61,7 +62,7 @@ async function attempt(
   if (!kind || !definition) throw pageNotFound()
   const parents = parts.storage.parents()
   parents.add({ ...definition, isConfirmed, refusalBy: refusalOf(kind) })
-  // A watch outlives the confirmation.
+  // A watch keeps checking, because the CRD can change after it was confirmed.
   const isOutdated: Exchange['isOutdated'] = async (objects) =>
     (!isConfirmed || info.verb === 'watch') && (await hasNewerSchema(parts, kind, objects, signal))
   try {

@@ -95,7 +95,7 @@ function definitionSchema(definition: Definition, dialect: SchemaDialect): Json 
   }
 }
 
-/** The values of a list or map apply to its items. */
+/** Adds the allowed values to a schema. For a list or map, they apply to its items. */
 function withEnum(schema: Json, values: readonly string[] | undefined): Json {
   const container = ['items', 'additionalProperties'].filter((key) => key in schema)
   return values ? withValueAt(schema, [...container, 'enum'], values) : schema

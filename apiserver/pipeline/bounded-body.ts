@@ -24,7 +24,7 @@ export function withBoundedBody<R extends HttpResponse | HttpUpgrade>(
   }
   const source = response.body
   let expiry: Error | undefined
-  // The status has been sent, so only a broken connection can tell the client.
+  // The status has been sent, so the client only sees a broken connection. The cause is logged here.
   const report = (error: unknown): void =>
     log.warn('a response has been cut off', { path, error: messageOf(error) })
   const timer = clock.setTimer(leftMs, () => {

@@ -19,15 +19,15 @@ export interface Exchange {
   readonly annotations?: Record<string, string> | undefined
   /** Receives the cost of CEL expressions as they run. */
   readonly onCost?: CostListener | undefined
-  /** Converts JSON on another thread. */
+  /** Converts JSON to YAML on the side server's thread. */
   readonly toYaml?: (json: Uint8Array) => Promise<Uint8Array>
-  /** Deletes one object of a collection on another thread. Undefined if it has left that to the caller. */
+  /** Deletes a large object of a collection on the side server. Undefined leaves it to the caller. */
   readonly deleteAside?: (object: StoredObject) => Promise<HttpResponse | undefined>
   /** Set while a latency profile is recorded. */
   readonly lap?: Lap | undefined
   /** The target object, if it was already read from the store during this request. */
   readonly prefetched?: StoredObject | undefined
-  /** What the request's writes depend on. */
+  /** The objects, such as the namespace, on which the request's writes depend. See `storage/parents.ts`. */
   readonly parents?: Parents | undefined
   /** For a custom resource: whether the objects must be read with a newer schema than that of the request. */
   readonly isOutdated?: ((objects: readonly StoredObject[]) => Promise<boolean>) | undefined

@@ -127,7 +127,10 @@ async function respond<R extends HttpResponse | HttpUpgrade>(
   return state.audit ? state.audit.responded(whole) : whole
 }
 
-/** Deletions are left out, because they would fill the recording of the built-in load. */
+/**
+ * Starts timing the stages of a write for a latency profile. Deletions are left out, because they would fill
+ * the recording of the built-in load.
+ */
 function beginLaps(timeline: Timeline, auditId: string, method: string, path: string): Lap | undefined {
   if (!timeline.isRecording || method === 'GET' || method === 'DELETE') return undefined
   timeline.mark('received', auditId, `${method} ${path}`)

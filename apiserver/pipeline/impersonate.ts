@@ -18,14 +18,14 @@ const authenticationGroup = 'authentication.k8s.io'
 
 export interface Impersonation {
   readonly user: User
-  /** The verb that allowed it, unless that was `impersonate`. */
+  /** The verb that allowed the impersonation, unless it was the unconstrained `impersonate`. */
   readonly constraint?: string
 }
 
 type Target = Pick<AccessAttributes, 'group' | 'resource' | 'subresource' | 'namespace' | 'name'>
 
 /**
- * Undefined if the request does not impersonate. `access` is the request as its sender's.
+ * Returns undefined if the request does not impersonate. `access` is the request with its sender as the user.
  * @throws ApiError 400, 403
  */
 export async function impersonate(
@@ -95,7 +95,7 @@ function hasOnlyName({ groups, uid, extra }: User): boolean {
   return groups.length === 0 && !uid && Object.keys(extra).length === 0
 }
 
-/** The constrained modes that could allow it, narrowest first. */
+/** The constrained modes that could allow `sender` to impersonate `wanted`, narrowest first. */
 function modesOf(wanted: User, sender: User): readonly string[] {
   const { name, groups, extra } = wanted
   if (parseServiceAccountUserName(name)) return hasOnlyName(wanted) ? ['serviceaccount'] : []

@@ -1,5 +1,5 @@
 /**
- * An apiserver that reaches no store member gives up its clients. Their watches would stay silent, and
+ * An apiserver that reaches no store member sends its clients away. Their watches would stay silent, and
  * client-go keeps a connection for as long as it answers pings. So the watches end, and each refusal closes
  * its connection. A Service or another load balancer can then choose a different apiserver.
  */
@@ -10,7 +10,7 @@ import type { Parts } from '../parts.ts'
 import { errorResponse } from './error-response.ts'
 import type { Route } from './exchange.ts'
 
-/** A restart of the whole store is usually over before this takes effect. */
+/** Wraps `route` with the check. A restart of the whole store is usually over before the check fails. */
 export function withIsolationCheck(
   { platform, store, cachers, tasks, readiness }: Parts,
   route: Route,

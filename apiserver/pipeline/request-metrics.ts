@@ -14,7 +14,7 @@ import { StreamMetrics } from './stream-metrics.ts'
 
 const component = 'apiserver'
 const latencyBuckets = [0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60]
-/** Up to the limit of a body. */
+/** In bytes, up to the size limit of a request body. */
 const bodyBuckets = [1e3, 5e3, 2e4, 5e4, 1e5, 2.5e5, 5e5, 1e6, 1.5e6, 3e6]
 const sizeBuckets = [1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9]
 const resourceLabels = ['verb', 'group', 'version', 'resource', 'subresource', 'scope', 'component']

@@ -68,7 +68,7 @@ export class Allocator {
         sometimes('registry: a leaked allocation is reclaimed')
       }
       const result = await storage.put(key, value, found?.revision ?? 0)
-      // If the owner had it already, a concurrent update may be about to use it.
+      // If the owner had the item already, a concurrent update may use it. Revision 0 prevents its release.
       if (result.outcome === 'written') return { item, revision: isOwn ? 0 : result.object.revision }
       found = result.found
     }

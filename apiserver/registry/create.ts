@@ -34,7 +34,7 @@ import { admitting, attributesOf, type WriteOutcome, type WriteScope, writtenOut
 
 /** Matches upstream's retry limit for `generateName`. */
 const nameAttemptsMax = 8
-/** Deleting a namespace and creating it again takes longer. */
+/** See `admittingNew`. Deleting a namespace and creating it again takes longer than this. */
 const slowAdmissionMs = 20
 
 /** @throws ApiError 400, 403, 409, 422; StoreError; OutcomeUnknown */
@@ -123,11 +123,12 @@ async function prepareCreate(
 }
 
 /**
- * At the commit, a parent that was replaced during the request looks like one that a stale cache had missed.
- * Only the first refuses the write, so a slow admission finds out meanwhile which parents exist.
+ * Runs an admission phase, and confirms the parents meanwhile if it is slow. A parent that is replaced during
+ * the request must refuse the write, but one that a stale cache had missed must not. At the commit, the two
+ * cases could no longer be told apart.
  */
 function admittingNew<T>({ clock }: RegistryParts, scope: WriteScope, phase: () => Promise<T>): Promise<T> {
-  // A refusal is thrown again by the write.
+  // The error is ignored here, because the write throws a parent's refusal again.
   const timer = clock.setTimer(slowAdmissionMs, () => void scope.parents?.confirm().catch(() => {}))
   return admitting(scope, phase).finally(() => timer.cancel())
 }

@@ -163,7 +163,7 @@ export function isDeletable(kind: Kind, object: KubeObject): boolean {
   )
 }
 
-/** A deletion with another propagation policy drops these finalizers, and no others. */
+/** Whether a finalizer stands for a propagation policy. A deletion with another policy drops only these. */
 function isOfPolicy(finalizer: string): boolean {
   return finalizer === orphanFinalizer || finalizer === foregroundFinalizer
 }

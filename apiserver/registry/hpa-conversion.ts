@@ -225,7 +225,7 @@ function parseOr(text: string, fallback: unknown): unknown {
   }
 }
 
-/** An empty map would hide from the field managers who adds the first annotation. */
+/** Omits an empty map, which would hide from the field managers who adds the first annotation. */
 function withAnnotations({ metadata }: KubeObject, annotations: JsonObject): JsonObject {
   const { annotations: _previous, ...rest } = metadata
   return Object.keys(annotations).length === 0 ? rest : { ...rest, annotations }

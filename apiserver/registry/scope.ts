@@ -33,7 +33,7 @@ export interface WriteScope {
   readonly lap?: Lap | undefined
   /** The target object, if it was already read from the store during this request. */
   readonly prefetched?: StoredObject | undefined
-  /** The write commits only while these admit it. Unset for the apiserver's own writes. */
+  /** The write commits only while these parents admit it. Unset for the apiserver's own writes. */
   readonly parents?: Parents | undefined
 }
 
@@ -112,7 +112,10 @@ export async function writtenOutcome(
   return new Written(kind, stored, created)
 }
 
-/** V8 allocates the getter of an object literal in the old generation, where it would keep `stored` alive. */
+/**
+ * A class, because V8 allocates the getter of an object literal in the old generation, where it would keep
+ * `stored` alive.
+ */
 class Written implements WriteOutcome {
   readonly #kind: Kind
   readonly stored: StoredObject

@@ -362,7 +362,7 @@ async function releaseAll(
     : []
   const kept = new Set(portItems(after))
   const ports = portItems(before).filter((item) => !kept.has(item))
-  // A later update may have taken an item again. After a deletion, none can use it.
+  // After an update, keep an item that a later update has taken again. After a deletion, release all.
   const revision = next ? Number(previous.metadata.resourceVersion) : Number.POSITIVE_INFINITY
   const claimOf = (item: string): Claim => ({ item, revision })
   await release(allocators, previous.metadata.uid, addresses.map(claimOf), ports.map(claimOf))

@@ -111,7 +111,7 @@ async function updateOnce(parts: RegistryParts, scope: WriteScope, attempt: Atte
       return { ...swapped, isWritten: swapped.outcome !== undefined }
     })
     if (isSent) return result
-    // An update can be a no-op only because an earlier schema has dropped a field.
+    // The parents are confirmed too, because an outdated schema can drop a field and so cause a no-op.
     const [retry] = await Promise.all([retryIfStale(parts, attempt), scope.parents?.confirm()])
     return retry ?? result
   } catch (error) {
@@ -268,7 +268,8 @@ async function swap(
 ): Promise<AttemptResult> {
   if (next.metadata.deletionTimestamp !== undefined && isDeletable(scope.kind, next)) {
     sometimes('registry: removing the last finalizer deletes the object')
-    // After a lost response, an object that was gone all along would count as deleted by this request.
+    // Confirm a cached object first. If the delete's response were lost, an object that was already gone
+    // would count as deleted by this request.
     const retry = await retryIfStale(parts, attempt)
     if (retry) return retry
     const result = await parts.storage.delete(attempt.key, attempt.stored.revision, scope.term)

@@ -76,7 +76,7 @@ export function reclaimingSpace(
     const { revision } = await store.range({ key: keyBytes(compactRevKey) })
     if (revision === compactedRevision) return
     await store.compact(revision).catch((error: unknown) => {
-      // Another apiserver was faster.
+      // Another apiserver has compacted first.
       if (!(error instanceof StoreError && error.code === 'compacted')) throw error
     })
     compactedRevision = revision

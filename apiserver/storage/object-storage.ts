@@ -62,9 +62,9 @@ export interface WriteConditions {
   readonly lease?: string | undefined
   /** The write applies only while this term lasts. */
   readonly term?: TermId | undefined
-  /** The write applies only while these admit it. */
+  /** The write applies only while these parents admit it. */
   readonly parents?: Parents | undefined
-  /** The write sets `deletionTimestamp`, which the writes in the object must notice. */
+  /** The write sets `deletionTimestamp`. For a parent, it also puts the marker of `parents.ts`. */
   readonly beginsDeletion?: boolean
   /** The write must leave space below the store's size limit for the fields that a deletion adds. */
   readonly needsMargin?: boolean
@@ -128,7 +128,7 @@ export class ObjectStorage {
     return { objects, revision: response.revision, more: response.more, count: response.count }
   }
 
-  /** An empty set, for one request. */
+  /** Returns an empty set of parents, for one request. */
   parents(): Parents {
     return new Parents({ range: (request) => this.#store.range(request), get: (key) => this.get(key) })
   }
@@ -161,7 +161,9 @@ export class ObjectStorage {
     )
   }
 
-  /** @returns undefined if only a parent prevented the write, or the fence, as it does after a restart */
+  /**
+   * @returns undefined if only a parent or the fence prevented the write. A fence does so after a restart.
+   */
   async #put(
     { key, value, expectedRevision }: Write,
     { lease, term, parents, beginsDeletion, needsMargin, lap }: WriteConditions,
@@ -281,7 +283,7 @@ function rangeResult(response: TxnResponse, index: number): KeyValue | undefined
   return result?.type === 'range' ? result.kvs[0] : undefined
 }
 
-/** Only the store knows its limit, so the request is padded with a comparison that always holds. */
+/** Pads a request with a comparison that always holds, because only the store knows its size limit. */
 function marginOf(key: string) {
   return {
     key: keyBytes(`${key}/${'%'.repeat(marginBytes)}`),

@@ -55,7 +55,10 @@ export class Parents {
     if (!this.#seen.has(parent.key)) this.#seen.set(parent.key, parent)
   }
 
-  /** A comparison that has failed never holds again. @throws the refusal of a parent */
+  /**
+   * The comparisons that a write adds to its transaction. Once one has failed, it never holds again.
+   * @throws the refusal of a parent
+   */
   compares(): readonly Compare[] {
     if (this.#refusal) throw this.#refusal
     return [...this.#seen.values()].flatMap(
@@ -72,7 +75,7 @@ export class Parents {
 
   async #confirm(parent: Seen): Promise<void> {
     const { key, revision, isConfirmed } = parent
-    // A CRD can have a megabyte, and has rarely changed.
+    // Read only the revisions first, because a CRD can have a megabyte and has rarely changed.
     const response = await this.#reader.range({ key: keyBytes(key), keysOnly: true })
     const { createRevision = 0, modRevision = 0 } = response.kvs[0] ?? {}
     if (modRevision === revision) return void this.#seen.set(key, { ...parent, isConfirmed: true })
@@ -87,7 +90,7 @@ export class Parents {
   }
 }
 
-/** What the write that begins the deletion of a key, or the one that removes it, adds to its transaction. */
+/** The operations that put a parent's marker when its deletion begins, or remove the marker with it. */
 export function markerOperations(key: string, type: 'put' | 'delete'): readonly Operation[] {
   if (!parentKey.test(key)) return []
   return [type === 'put' ? { type, key: markerOf(key), value: keyBytes('{}') } : { type, key: markerOf(key) }]

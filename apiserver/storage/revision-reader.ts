@@ -32,8 +32,9 @@ export class RevisionReader {
   }
 
   /**
-   * Resolves if the store serves reads. A leader that loses its quorum says so, and a read for each health
-   * check would keep an idle store awake. @throws StoreError
+   * Resolves if the store serves reads. A recent success is reused, because a read for each health check
+   * would keep an idle store awake, and a leader reports the loss of its quorum.
+   * @throws StoreError
    */
   async probe(nowMs: number): Promise<void> {
     if (this.#store.hasLeader?.() && nowMs - this.#probedMs < probeEveryMs) return

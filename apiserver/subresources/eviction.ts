@@ -59,7 +59,10 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
   return encodedResponse({ ...context.representation, as: 'none' }, 201, { ...success(), code: 201 })
 }
 
-/** A pod that is spared the budget for not being ready is deleted only in the version that was examined. */
+/**
+ * An unready pod may be evicted without consuming its budget. It could become ready meanwhile, so only the
+ * version that was examined is deleted.
+ */
 async function evict(
   parts: Parts,
   request: ResourceExchange,

@@ -44,7 +44,7 @@ export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<Ht
   const verb = streams.get(info.subresource)
   if (kind.group !== '' || kind.resource !== 'pods' || verb === undefined)
     throw methodNotSupported(kind, 'upgrade')
-  // A WebSocket upgrade is a GET, which a role that may only read would allow.
+  // A WebSocket upgrade is a GET, which a read-only role would allow, so `create` is required too.
   if (
     verb !== 'containerLogs' &&
     info.verb !== 'create' &&

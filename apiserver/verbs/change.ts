@@ -65,7 +65,7 @@ function replacement(request: ResourceExchange, call: WriteCall, bytes: Uint8Arr
       ...(request.kind.createsOnUpdate || isStale ? { create: () => object } : {}),
     }
   } catch (error) {
-    // The invalid value may come from the stored object, which has not been read yet.
+    // Report the error only once the stored object has been read, because the invalid value may come from it.
     if (error instanceof ApiError && error.cause instanceof FieldTypeError)
       return { apply: read, create: read }
     throw error

@@ -59,7 +59,7 @@ export async function deleteCollectionVerb(
   const listOptions = parseListOptions(info.query, false)
   const list = await listObjects(parts, { kind, selection, options: listOptions, signal })
   for (const stored of list.objects) {
-    // A client that has given up tries again, and its attempts must not add up.
+    // Stop if the client has given up, because its retry would otherwise run alongside this request.
     signal.throwIfAborted()
     const response =
       kind.namespaced && info.namespace === '' ? undefined : await request.deleteAside?.(stored)

@@ -97,7 +97,7 @@ async function listBody(
   return concatBytes([format.start(sizeOf(chunks)), ...chunks, format.end])
 }
 
-/** @throws ApiError 500 if an object cannot be decrypted, while that can still be the response */
+/** @throws ApiError 500 if an object cannot be decrypted. That is checked before any bytes are sent. */
 async function streamed(
   slicer: Slicer,
   format: Format,

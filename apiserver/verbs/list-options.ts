@@ -90,7 +90,7 @@ function parseMatch(text: string): ListOptions['match'] {
   ])
 }
 
-/** Clients fall back to a list and a watch. @throws ApiError 422 */
+/** For a server without the WatchList gate. Clients fall back to a list and a watch. @throws ApiError 422 */
 export function refuseInitialEvents({ sendInitialEvents }: ListOptions): void {
   if (sendInitialEvents === undefined) return
   const message = 'sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled'

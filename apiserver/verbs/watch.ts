@@ -66,7 +66,8 @@ export async function watchObjects(
     const present = await waitUntilFresh(sources, cacher, request, revision)
     const watcher = startWatcher(cacher, request, revision, present)
     const seconds = options.timeoutSeconds || minRequestTimeoutSeconds * (1 + platform.random.float())
-    // A client that asks for bookmarks resumes its watch, so the timeout only sheds dead connections.
+    // A client that asks for bookmarks resumes its watch, so its timeout only sheds dead connections and need
+    // not be exact.
     const clock = options.allowBookmarks ? livenessClock(platform.clock) : platform.clock
     const id = options.allowBookmarks ? uuid(platform.random) : undefined
     const onEnd = id ? sources.cachers.bookmarks.register(id, cacher, watcher) : undefined

@@ -67,7 +67,7 @@ export function chooseAddress(
   )
 }
 
-/** It prefers an endpoint that is not among `tried`. */
+/** Resolves a Service's port to an endpoint, preferring one that is not among `tried`. */
 export type ResolveService = (port: ServicePort, tried?: readonly Address[]) => Promise<Address>
 
 /** The resolver picks a random endpoint on each call. @throws ServiceUnreachable */

@@ -15,7 +15,7 @@ const loadWaitMs = 1_000
 
 /** A binding's parameters could not be resolved. The messages match upstream. */
 export class ParameterError extends Error {
-  /** The binding denies the requests of any namespace that has no parameters of its own. */
+  /** True if the denial is intended: the binding denies every namespace that has no parameters. */
   readonly isDecision: boolean
 
   constructor(message: string, isDecision: boolean = false) {

@@ -39,7 +39,7 @@ interface RequestDetails {
   /** Distinguishes one user's programs, so that kubectl does not queue behind the same user's load test. */
   readonly userAgent?: string | undefined
   readonly bodyBytes?: number
-  /** Shortens the server's limit. */
+  /** The longest time in a queue, if it is shorter than the server's limit. */
   readonly waitMsMax?: number
 }
 
@@ -61,7 +61,7 @@ type QueueDecision = 'started' | 'waits' | RejectReason
 export interface FlowControlOptions {
   readonly clock: Clock
   readonly observer: FlowObserver
-  /** Without one, only seats limit requests. */
+  /** Without a pacer, only seats limit requests. */
   readonly pacer?: Pacer
   /** The current configuration. Returns the same object until it changes. */
   readonly config: () => FlowConfig

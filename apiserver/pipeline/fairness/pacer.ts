@@ -16,7 +16,7 @@ import type { Clock, Timer } from '../../../lib/platform/clock.ts'
 export const costPerIteration = 16
 /** libuv accepts one connection per iteration, so iterations must be short while connections arrive. */
 const costPerIterationWhileAccepting = 2
-/** They stay short this long, because the handshake and the first request need five or six more. */
+/** Iterations stay short this long after an accept: the handshake and first request need five or six more. */
 const handshakeMs = 500
 /** Bounds the work that resumes at once when the store responds, and the store's queue ahead of a Lease. */
 const executingCostPerLane = 128
@@ -28,7 +28,8 @@ const executingMsMax = 500
 const queuedCostPerLane = 2_000
 const clientsPerLaneMax = 4_000
 /**
- * As in CoDel (RFC 8289), overload is a standing queue: a backlog of `backlogMs` that delays by `delayMs`.
+ * As in CoDel (RFC 8289), overload is a standing queue: a backlog has lasted for `backlogMs`, and a request
+ * has waited for `delayMs`. The server then counts as overloaded for `holdMs`.
  */
 const overload = { backlogMs: 2_000, delayMs: 100, holdMs: 3_000 } as const
 
