@@ -68,9 +68,7 @@ export interface Kubelet extends Component {
   readonly port: number | undefined
   /** Whether the Node's status has been written since startup. */
   isRegistered(): boolean
-  /**
-   * Whether a pod has yet to get new tokens and files from this process. A rotation of keys waits for that.
-   */
+  /** Whether a pod has yet to get new tokens and files from this process, which a key rotation awaits. */
   hasStaleVolumes(): boolean
   /** What keeps this node from running a new pod, or from cleaning up after one. */
   problems(): readonly NodeProblem[]
@@ -103,7 +101,7 @@ class RunningKubelet implements Kubelet {
   readonly #tasks: TaskGroup
   readonly #events: EventRecorder
   readonly #informers: Informers
-  /** Startup does not wait for these, because the apiservers of an earlier release refuse their list. */
+  /** Startup does not wait for these, because an earlier release's apiservers refuse to list policies. */
   readonly #policyInformers: Informers
   readonly #pods: SharedInformer<Pod>
   readonly #services: SharedInformer<Service>
@@ -289,6 +287,7 @@ class RunningKubelet implements Kubelet {
         )
   }
 
+  /** Records why the scheduler avoids the Node, and since when. `node` is undefined if none is known. */
   #noteObstacle(node: Node | undefined): void {
     const text = obstacleOf(node)
     const sinceMs = this.#obstacle?.sinceMs ?? this.#parts.platform.clock.monotonicMs()

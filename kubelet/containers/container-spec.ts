@@ -158,7 +158,7 @@ function refuseRoot(name: string, isOfPod: boolean): void {
   }
 }
 
-/** The full form of a name with a tag. For a digest it is any tag of the image, or else the image's id. */
+/** The full form of `name` if it has a tag. For a digest, any tag of the image, or else the image's id. */
 function tagNameOf(image: Image, name: string): string {
   const reference = parseReference(name)
   return reference.digest === undefined ? formatReference(reference) : (image.names[0] ?? image.id)

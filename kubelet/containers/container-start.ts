@@ -207,7 +207,7 @@ async function systemMounts(
   for (const [destination, text] of Object.entries(texts)) {
     if (taken.has(destination)) continue
     const name = destination.slice(destination.lastIndexOf('/') + 1)
-    // The others belong to the sandbox, so what an init container writes to them lasts.
+    // The hostname and resolv.conf belong to the sandbox, so what an init container writes to them lasts.
     const isOfSandbox = name !== 'hosts'
     mounts.push({
       type: 'bind',

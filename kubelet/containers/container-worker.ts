@@ -47,7 +47,7 @@ export interface PodWorkerHandle {
   readonly tasks: TaskGroup
   readonly volumes: PodVolumes
   readonly policyGate: PolicyGate
-  /** These three return current values. */
+  /** `pod`, `sandbox` and `status` return the current values. */
   readonly pod: () => Pod
   readonly sandbox: () => Sandbox | undefined
   readonly status: () => PodStatus | undefined
@@ -160,7 +160,7 @@ export class ContainerWorker implements ContainerWork {
 
   /** The pod is terminating: cancels the postStart hook and shortens any running grace period. */
   terminateBy(deadlineMs: number): void {
-    // A start in flight may still succeed, so the exit that it follows is not final yet.
+    // A start in flight may still succeed, so the exit of the container that it replaces is not final yet.
     if (this.#operation !== 'starting') this.#replaced = undefined
     this.#hook?.abort()
     this.#grace?.shorten(deadlineMs)
@@ -194,7 +194,7 @@ export class ContainerWorker implements ContainerWork {
         await work(signal)
       } catch (error) {
         this.#replaced = undefined
-        // The plan repeats the action immediately, which would be a hot loop while the runtime is down.
+        // Wait, because the plan repeats the action at once: a hot loop while the runtime is down.
         await sleep(this.#parent.context.platform.clock, quickBackoff.initialMs, signal)
         throw error
       } finally {
@@ -226,7 +226,8 @@ export class ContainerWorker implements ContainerWork {
       this.#parent.policyGate.pass(sandbox, either),
     )
     if (!mayStart) return
-    // A resize can take effect through this restart. Shrinking fails until the other containers have shrunk.
+    // A resize can take effect through this restart, so the pod's cgroup is updated first. An error is
+    // ignored, because shrinking fails until the other containers have shrunk.
     if (attempt > 0) await this.#updatePodGroup().catch(() => undefined)
     const result = await withAnySignal([signal, this.#hook.signal], (hookSignal) =>
       startContainer(context, {
@@ -337,7 +338,7 @@ export class ContainerWorker implements ContainerWork {
       podIP: this.#parent.sandbox()?.ip || context.config.address,
       startedAtMs: record.startedAtMs ?? record.createdAtMs,
       delayMsMax: record.probeDelayMsMax,
-      // An upgrade must not make the probes of an earlier release's container fail.
+      // A record without `imageName` is from an earlier release, which did not expand `$(NAME)` in probes.
       isVerbatim: record.imageName === undefined,
       wasReady: known?.ready === true,
       wasStarted: known?.started === true,

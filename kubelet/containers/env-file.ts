@@ -7,7 +7,7 @@ export function envFileValue(text: string, key: string): string | undefined {
   for (let at = 0; at < text.length; at = entry.lastIndex) {
     entry.lastIndex = at
     const found = entry.exec(text)
-    // The line is not quoted, because it may hold a secret.
+    // The error omits the line's text, because it may hold a secret.
     if (found === null)
       throw new Error(`line ${text.slice(0, at).split('\n').length} is not of the form KEY='value'`)
     if (found[1] === key) return found[2]

@@ -78,7 +78,7 @@ export function containerEnvironment(
   return Array.from(values, ([name, value]) => ({ name, value }))
 }
 
-/** Linux starts no process whose arguments and environment are larger. */
+/** Limits what `$(NAME)` references insert. Linux starts no process with larger arguments and environment. */
 const insertedLengthMax = 6 * 1024 * 1024
 
 /**

@@ -1,6 +1,7 @@
 /**
- * Has DRA drivers prepare a pod's ResourceClaims before it starts, and release each claim when the last pod
- * on this node is done with it. A claim is recorded before its driver is called, so a crash leaks nothing.
+ * Calls DRA drivers to prepare a pod's ResourceClaims before it starts, and to release each claim when the
+ * last pod on this node is done with it. A claim is recorded before its driver is called, so a crash leaks
+ * nothing.
  */
 import { claimNameOf } from '../../lib/api/resource/pod-claims.ts'
 import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
@@ -58,7 +59,7 @@ interface Use {
 export interface ClaimedDevicesOptions {
   readonly client: ApiClient
   readonly driver: (name: string) => DeviceDriver | undefined
-  /** Simulated nodes have none. */
+  /** The file that records the claims. Simulated nodes have none. */
   readonly checkpoint: { readonly files: Files; readonly path: string } | undefined
 }
 

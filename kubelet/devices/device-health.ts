@@ -31,7 +31,7 @@ function resourcesOf(
     })),
   }))
   const ofClaims = claims.claimsOf(pod, container).map(({ name, request, devices: claimed }) => {
-    // A device that the claim shares with itself is listed once.
+    // A device that is allocated to the claim more than once is listed once.
     const byId = new Map(
       claimed.map((one) => [one.cdiDeviceIds?.[0] ?? `${one.driver}/${one.poolName}/${one.deviceName}`, one]),
     )

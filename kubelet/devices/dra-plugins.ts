@@ -51,7 +51,7 @@ export class DraPlugins {
     return this.#plugins.has(socket)
   }
 
-  /** Returns the reason if the driver is refused. */
+  /** Registers a driver. Returns the reason if it is refused. */
   add(socket: string, name: string, endpoint: string, versions: readonly string[]): string | undefined {
     const service = draServices.find((one) => versions.includes(one))
     if (service === undefined) return `the driver supports none of ${draServices.join(', ')}`

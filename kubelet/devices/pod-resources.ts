@@ -43,13 +43,13 @@ const podResources = {
 
 export const podResourcesMethods = {
   list: method(service, 'List', {}, { pods: many(1, podResources) }),
-  /** Its messages are a subset of v1's, and clients skip the fields that they do not know. */
+  /** v1alpha1's messages are a subset of v1's, and clients skip the fields that they do not know. */
   alphaList: method('v1alpha1.PodResourcesLister', 'List', {}, { pods: many(1, podResources) }),
   get: method(service, 'Get', { name: text(1), namespace: text(2) }, { pod: one(1, podResources) }),
   allocatable: method(service, 'GetAllocatableResources', {}, { devices: many(1, resourceDevices) }),
 }
 
-/** A failure is only logged, because pods run without it. */
+/** A failure is only logged, because pods can run without this API. */
 export async function servePodResources(
   context: WorkerContext,
   manager: PodManager,

@@ -34,7 +34,7 @@ const cleanupTimeoutMs = 30_000
 export interface PressureState {
   readonly pressure: Pressure
   readonly resource: StarvedResource
-  /** Set once the shortage is over. */
+  /** The time until the pressure condition is cleared. Set once the shortage is over. */
   readonly endsInMs: number | undefined
 }
 

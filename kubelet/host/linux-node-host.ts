@@ -232,7 +232,7 @@ export function createFileCheckpoints(
         const pod = readState<Pod>(files, `${directory}/${uid}.json`) ?? readState<Pod>(files, markerOf(uid))
         return pod?.metadata?.uid === uid ? pod : []
       }),
-    // A rename needs no free block and no inode.
+    // The checkpoint is renamed to the marker, because a rename needs no free block and no inode.
     markEvicted: async (uid) => {
       if (files.exists(`${directory}/${uid}.json`)) files.rename(`${directory}/${uid}.json`, markerOf(uid))
       else files.write(markerOf(uid), '', { mode: 0o600, append: true })

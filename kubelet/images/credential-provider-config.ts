@@ -18,7 +18,7 @@ export interface CredentialProvider {
 
 interface TokenAttributes {
   readonly audience: string
-  /** Whether its credentials are valid only for the pod whose token they were made from. */
+  /** Whether the provider's credentials are valid only for the pod whose token they were made from. */
   readonly isPerPod: boolean
   readonly requiresAccount: boolean
   readonly requiredAnnotations: readonly string[]

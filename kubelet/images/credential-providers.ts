@@ -128,7 +128,7 @@ export class CredentialProviders {
       fieldOf(response, 'kind') !== 'CredentialProviderResponse'
     )
       throw new Error(`it did not print a CredentialProviderResponse of ${apiVersion}`)
-    // The cache would hand one pod's token to the others.
+    // Refuse the token as a shared credential, because the cache would hand it to other pods.
     if (token && !attributes.isPerPod && stdout.includes(token))
       throw new Error('it returned the token itself, which needs the cacheType Token')
     return response
@@ -152,7 +152,7 @@ async function accountFor(
   }
 }
 
-/** A syntax error would quote the text, which may hold a password. */
+/** Hides the parser's error, which would quote the text. The text may hold a password. */
 function parseSilently(text: string): unknown {
   try {
     return JSON.parse(text)

@@ -30,7 +30,7 @@ export function matchingCredentials(
   return matching(image, secrets.flatMap(loginsIn))
 }
 
-/** The same for the text of a Docker `config.json`. @throws SyntaxError */
+/** Like `matchingCredentials`, for the text of a Docker `config.json`. @throws SyntaxError */
 export function credentialsInConfig(
   image: Pick<ImageReference, 'registry' | 'repository'>,
   text: string,
@@ -38,7 +38,7 @@ export function credentialsInConfig(
   return credentialsInAuths(image, fieldsOf(JSON.parse(text)).auths)
 }
 
-/** The same for a map of keys to logins. */
+/** Like `matchingCredentials`, for a map of keys to logins. */
 export function credentialsInAuths(
   image: Pick<ImageReference, 'registry' | 'repository'>,
   auths: unknown,

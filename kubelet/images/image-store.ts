@@ -113,10 +113,11 @@ export class ImageStore implements ImageService {
     name: string,
     options: { readonly credentials?: RegistryCredentials | undefined; readonly signal: AbortSignal },
   ): Promise<Image> {
-    // Only the registry can say whether other credentials are good too. Layers are downloaded once anyway.
+    // Pulls are shared only with the same credentials, because only the registry can tell whether others are
+    // valid too. Layers are downloaded once anyway.
     const key = JSON.stringify([name, options.credentials?.username, options.credentials?.password])
     const running = this.#pulls.get(key)
-    // The pod that started the pull may be deleted before it ends.
+    // If the pod that started the shared pull is deleted, that pull is aborted, and this one starts anew.
     if (running !== undefined)
       return running.image.catch((error: unknown) =>
         running.signal.aborted && !options.signal.aborted ? this.pull(name, options) : Promise.reject(error),
@@ -403,7 +404,7 @@ export class ImageStore implements ImageService {
     return target
   }
 
-  /** All are renamed before the first wait, so that no pull can use one that is about to be deleted. */
+  /** Renames all layers before the first `await`, so that no pull can use one that is about to be deleted. */
   async #removeLayers(layers: readonly string[]): Promise<void> {
     const renamed: string[] = []
     for (const layer of layers) {

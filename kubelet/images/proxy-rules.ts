@@ -16,7 +16,7 @@ export function proxyFor(environment: Environment, url: URL): URL | undefined {
   if (value === '' || isLoopback(url.hostname) || exclusions.some((entry) => matches(entry, url)))
     return undefined
   const proxy = value.includes('://') ? value : `http://${value}`
-  // The value is not quoted in the error, because it may contain a password.
+  // The error omits the value, because it may contain a password.
   if (!/^https?:/i.test(proxy) || !URL.canParse(proxy))
     throw new Error(`${variable} must be an http:// or https:// URL`)
   return new URL(proxy)

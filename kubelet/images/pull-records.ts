@@ -24,7 +24,7 @@ export class PullRecords {
     this.#directory = directory
   }
 
-  /** `find` looks up an image on the node. */
+  /** Whether the image was pulled only with credentials. `find` looks up an image on the node. */
   async isPrivate(imageId: string, find: (name: string) => Promise<Image | undefined>): Promise<boolean> {
     const { files } = this.#platform
     const names = (files.exists(this.#directory) ? files.list(this.#directory) : [])

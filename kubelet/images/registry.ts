@@ -48,7 +48,7 @@ export interface FetchOptions {
   readonly signal: AbortSignal
   /** The manifest digests of the local copy of the image. */
   readonly localDigests?: readonly string[] | undefined
-  /** Stores a layer. If it is missing, `download` completes the file at a path, and keeps what is there. */
+  /** Stores a layer. If it is missing, `download` is called to start or resume its download to a path. */
   readonly storeLayer: (digest: string, download: (path: string) => Promise<void>) => Promise<void>
 }
 
@@ -149,7 +149,7 @@ function nodeCredentials(
     try {
       return files.exists(path) ? credentialsInConfig(reference, files.readText(path)) : []
     } catch {
-      // The parser's message would quote the file.
+      // The parser's message is left out, because it would quote the file, which holds passwords.
       throw new ImageError('ErrImagePull', `cannot read ${path} as a Docker config.json`)
     }
   })[0]
@@ -202,7 +202,7 @@ function onHost(text: string, hostLoopback: string | undefined, isUnverified = f
 interface SessionOptions extends RegistryOptions {
   readonly client: RegistryClient
   readonly isMirror: boolean
-  /** Applies only to servers on the loopback. */
+  /** Accepts any certificate, but only from servers on the loopback. */
   readonly isUnverified: boolean
 }
 
@@ -391,7 +391,7 @@ class Session {
     return client.request(request, isUnverified && isLocal)
   }
 
-  /** A registry on the host means the host when it refers to localhost. */
+  /** Resolves a URL from a response. For a registry on the host, `localhost` means the host. */
   #followed(url: string): string {
     const { hostLoopback, isUnverified } = this.#options
     return new URL(this.#endpoint).hostname === hostLoopback ? onHost(url, hostLoopback, isUnverified) : url

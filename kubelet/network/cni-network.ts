@@ -97,7 +97,7 @@ class CniNetwork implements PodNetwork {
   #hasListed = false
   /** By id, the intact sandboxes that have hostPorts. */
   readonly #mapped = new Map<string, StoredSandbox>()
-  /** A teardown waits for this, so that no rule is written after its removal. */
+  /** The running restore of hostPort rules. A teardown waits for it, or its rules could be written again. */
   #restoring: Promise<unknown> = Promise.resolve()
 
   constructor(options: CniNetworkOptions) {
@@ -325,7 +325,7 @@ class CniNetwork implements PodNetwork {
     return addresses
   }
 
-  /** As much of the result of `bridge` as `portmap` reads. */
+  /** Rebuilds the part of the `bridge` plugin's result that `portmap` reads. */
   #resultOf({ ip, otherIp }: StoredSandbox): CniResult {
     const ranges = this.#options.podCidr.split(',')
     const ips = [ip, otherIp ?? []].flat().map((address, index) => ({

@@ -91,7 +91,7 @@ export interface PodHttpRequest {
 
 export interface PodHttpResponse {
   readonly status: number
-  /** Only of a redirect that was not followed. */
+  /** Set only for a redirect that was not followed. */
   readonly body?: string
 }
 

@@ -55,7 +55,7 @@ export class PolicyGate {
     this.#update = policies && this.#updateCache(policies)
   }
 
-  /** Returns false if `signal` has ended the wait. */
+  /** Waits until the pod's policies are enforced. Returns false if `signal` has ended the wait. */
   async pass(sandbox: Sandbox, signal: AbortSignal): Promise<boolean> {
     const { events, platform } = this.#context
     const policies = this.#policies()

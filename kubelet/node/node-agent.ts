@@ -97,7 +97,9 @@ export class NodeAgent {
     this.#statusChanged.abort()
   }
 
-  /** The next status is written even if it is unchanged. That fails, and the retry registers the Node. */
+  /**
+   * Forces the next status write, even of an unchanged status. It fails, and the retry registers the Node.
+   */
   onNodeDeleted(): void {
     this.#reported = []
   }

@@ -29,7 +29,7 @@ export function obstacleOf(node: Node | undefined): string | undefined {
   return taint && `it has the taint ${taint.key}`
 }
 
-/** Why the node can start no pod on its disk. A change of nothing fails only on a broken file system. */
+/** Why the node can start no pod on its disk. The probe is a no-op chown, which needs no free space. */
 export function diskFailureOf({ platform, config, isSimulated }: WorkerContext): string | undefined {
   try {
     if (!isSimulated) platform.files.chown(`${config.rootDir}/.`, -1, -1)
@@ -58,7 +58,7 @@ export function nodeProblems(
     'ephemeral-storage': `df -h ${quoted(rootDir)}`,
     inodes: `df -i ${quoted(rootDir)}`,
   }
-  // A kubelet that starts again knows of no pressure. Its process is named after its directory.
+  // A restart makes the kubelet forget a past pressure. Its process is named after its directory.
   const process = rootDir.slice(rootDir.lastIndexOf('/') + 1)
   const restart = [
     { command: `skedia kill ${process}`, why: 'only to end the wait; its pods keep running' },

@@ -163,8 +163,8 @@ export class PodManager {
   }
 
   /**
-   * Called after the first list. Terminates the pods that are not in it, removes what is left of others, and
-   * lets the listed ones start containers.
+   * Called after the first list. Terminates the pods that are not in it, removes the leftovers of pods that
+   * have no worker, and lets the listed pods start containers.
    */
   synced(known: ReadonlySet<string>): void {
     this.notify(undefined)
@@ -178,7 +178,7 @@ export class PodManager {
     })
   }
 
-  /** Requests a sync of one pod, or of all pods. */
+  /** Requests a sync of one pod, or of all pods if `podUid` is undefined. */
   notify(podUid: string | undefined): void {
     for (const [uid, { worker }] of this.#entries) if (podUid === undefined || podUid === uid) worker.notify()
   }
@@ -202,8 +202,8 @@ export class PodManager {
       },
     })
     this.#entries.set(uid, { worker, isGone: false, deferred: undefined })
-    // Its emptyDirs may be gone, so it must not run again. The exception is a static pod that 0.6.0 has
-    // evicted, because nothing would replace it.
+    // An evicted pod must not run again, because its emptyDirs may be gone. The exception is a static pod
+    // that 0.6.0 has evicted, because nothing would replace it.
     if (this.#options.context.host.checkpoints.isEvicted(uid) && !isStaticPod(pod)) {
       const failure = { reason: 'Evicted', message: 'The pod was evicted before the kubelet restarted.' }
       worker.terminate({ graceSeconds: 0, failure })
@@ -239,8 +239,9 @@ export class PodManager {
     const rejection = this.#rejectionOf(pod, this.#options.node())
     sometimes('kubelet: a pod is rejected at admission', rejection !== undefined)
     if (rejection === undefined) return true
-    // A rejection is final. The scheduler may have seen newer labels or resources of the Node than this
-    // kubelet, and a pod that seems to hold a resource may be the checkpoint of one that was deleted.
+    // A rejection is final, so these two are checked again with current data. The scheduler may have seen
+    // newer labels or resources of the Node than this kubelet, and a pod that seems to hold a resource may be
+    // the checkpoint of one that was deleted.
     const isCrowded = /^(OutOf|NodePorts)/.test(rejection.reason) && !isStaticPod(pod)
     if (isCrowded || rejection.reason === 'NodeAffinity') this.#admitByCurrentState(pod)
     else this.#reject(pod, rejection)

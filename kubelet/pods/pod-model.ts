@@ -67,7 +67,7 @@ export interface ContainerWork {
   readonly exitedAtMs?: number | undefined
   /** The last pull, start or resize failure. Cleared on success. */
   readonly failure?: Failure | undefined
-  /** Set until the new container has started, or failed to. It is started whatever the restartPolicy. */
+  /** Set until the replacement has started, or failed to. It is started whatever the restartPolicy. */
   readonly replaced?: Replaced | undefined
 }
 

@@ -1,7 +1,7 @@
 /** Finds and removes what pods leave on the node. */
 import type { WorkerContext } from './worker-context.ts'
 
-/** For a sandbox that no pod uses, if it exists. */
+/** Tears down a sandbox that no pod uses, in the background. It need not exist. */
 export function removeSandboxLater({ cleanups, host: { network } }: WorkerContext, id: string): void {
   cleanups.run(`sandbox ${id}`, async () => {
     if ((await network.list()).some((sandbox) => sandbox.id === id)) await network.tearDown(id)

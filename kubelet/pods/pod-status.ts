@@ -142,7 +142,7 @@ function podIpsOf(
 export function phaseOf(input: PodStatusInput): Phase {
   const phase = observedPhase(input)
   const stored = input.pod.status?.phase
-  // After a restart, the checkpoint can predate the failure that ended the pod.
+  // A final phase in the API wins, because a checkpoint can predate the failure that ended the pod.
   return isTerminal(phase) && (stored === 'Succeeded' || stored === 'Failed') ? stored : phase
 }
 

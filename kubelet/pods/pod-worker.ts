@@ -133,7 +133,7 @@ export class PodWorker {
       volumes,
       notify: () => this.notify(),
       onFailure: (message) => {
-        // What a terminating pod mounts is often deleted with it.
+        // A terminating pod gets no event, because what it mounts is often deleted with it.
         if (!this.#hasTermination)
           context.events.eventFor(referenceTo(this.#pod), 'Warning', 'FailedMount', message)
       },
@@ -274,7 +274,8 @@ export class PodWorker {
     const { host, isSimulated, platform } = this.#context
     const pod = this.#pod
     const found = await host.runtime.list(pod.metadata.uid)
-    // Simulated containers end with their kubelet's process, and then start again as if nothing had happened.
+    // Simulated containers end with their kubelet's process, and then start again as if nothing had happened,
+    // so their records are not restored from the status.
     const statuses = isSimulated ? [] : [this.#status, pod.status]
     return withLostRecords(found, { pod, statuses, wallMs: platform.clock.wallMs() }).map((record) =>
       this.#superseded.has(record.id) ? superseded(record) : record,
@@ -305,7 +306,8 @@ export class PodWorker {
     const startMs = parseTime(this.#status?.startTime ?? '')
     if (seconds === undefined || startMs === undefined || this.#hasTermination) return Infinity
     const deadlineMs = startMs + seconds * 1000
-    // The API may not show yet that the pod has finished, and after a restart its checkpoint does not.
+    // The containers' records decide whether the pod has finished in time. The API may not show that yet, and
+    // after a restart the checkpoint does not.
     const isInTime = containers.every(({ finishedAtMs = Infinity }) => finishedAtMs < deadlineMs)
     if (isInTime && isPodDone(this.#pod, this.#observe(containers))) return Infinity
     return deadlineMs - this.#context.platform.clock.wallMs()

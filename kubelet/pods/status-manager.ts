@@ -83,7 +83,7 @@ export class StatusManager {
       // At the same version the informer's copy is preferred, so that a pod is kept in memory once.
       if (versionOf(pod) >= versionOf(entry.pod)) {
         // The node controller marks the pods of an unresponsive node as not ready. Only the kubelet can undo
-        // that.
+        // that, so it writes the status again.
         if (isPodReady(pod) !== isPodReady(entry.pod) || seemsUnscheduled(pod)) entry.written = undefined
         entry.pod = pod
       }
@@ -130,7 +130,7 @@ export class StatusManager {
       } catch (error) {
         if (signal.aborted) return
         if (isNotFound(error)) {
-          // The watch may take long to show the deletion, and every sync of the pod would write again.
+          // Note the deletion, or every sync of the pod would write again until the watch shows it.
           entry.isDeleted = true
           return
         }
@@ -213,7 +213,7 @@ function needsWork(entry: Entry): boolean {
   return entry.isFinished && entry.pod.metadata.deletionTimestamp !== undefined && !entry.isDeleted
 }
 
-/** A delayed write of the scheduler can arrive after the pod was bound. */
+/** Whether the status says that the pod is unscheduled, as after a delayed write of the scheduler. */
 function seemsUnscheduled({ status }: Pod): boolean {
   return Boolean(status?.nominatedNodeName) || (status?.conditions ?? []).some(isUnscheduled)
 }
@@ -233,7 +233,7 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
   if (isPodTerminal(pod) && !isFinished) return pod
   const own = new Set<string>([...ownConditions, ...(status.conditions ?? []).map(({ type }) => type)])
   const stored = pod.status?.conditions ?? []
-  // No scheduler has seen a pod that was created with its node's name.
+  // The kubelet adds PodScheduled if no scheduler has, as for a pod that was created with `nodeName`.
   const isUnmarked = status.conditions && !stored.some(({ type }) => type === 'PodScheduled')
   const others = stored
     .concat(isUnmarked ? { type: 'PodScheduled', status: 'True', lastTransitionTime: status.startTime } : [])

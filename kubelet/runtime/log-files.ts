@@ -11,7 +11,7 @@ import type { Log } from '../../lib/platform/log.ts'
 export interface OpenLog {
   /** Returns no bytes at the end of the file. */
   read(position: number, lengthMax: number): Uint8Array
-  /** True if the file will never grow, and another follows. `position` shows whether it was truncated. */
+  /** Whether the file will never grow, and another follows. A file shorter than `position` was truncated. */
   hasNext(position: number): boolean
   /** Moves on to the next file. */
   next(): void

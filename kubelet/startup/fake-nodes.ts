@@ -22,7 +22,7 @@ const startsMax = 32
 const requestsMax = 128
 /** Likewise for watch events. Otherwise the response to a renewal waits while thousands of pods start. */
 const watchReadsMax = 16
-/** Each has two watches, and an apiserver allows a connection 1,000 streams. */
+/** Each node has two watches, and an apiserver allows 1,000 streams per connection. */
 const nodesPerConnection = 100
 
 interface Credentials {
@@ -55,7 +55,7 @@ export async function startFakeNodes(
     const at = shared ? Math.floor(index / nodesPerConnection) : index
     const connection = (connections[at] ??= pacingWatches(platform.network.httpClient(options), nextTurn))
     const http = shared ? impersonating(connection, nameOf(index)) : connection
-    // The Lease renewal every 10 s already shows whether the apiserver is alive.
+    // Probes can be rare, because the Lease renewal every 10 s already shows whether the apiserver is alive.
     const tuning = { http, inFlightMax: 1, sharedInFlight, probeAfterMs: 15_000, isEager: false }
     return { client: clientOf(platformOf(platform, index), access, 'skedia-kubelet', tuning), serverTls }
   }

@@ -54,7 +54,7 @@ export function resolveHostPath(
   const own = isRun ? runDirectory(files, `${rootDir}/host/run`, bootId) : `${rootDir}/host${directory}`
   const ownPath = own + cleanPath(path).slice(directory.length)
   if (entry !== undefined) {
-    // Without the marker, a mount point in the node's own directory would hide the host's entry.
+    // The marker says that the entry is the host's, or its mount point would pass as the node's own.
     const marker = `${rootDir}/host/shared${isRun ? '/run' : directory}${entry}`
     const hasOwn = files.exists(own + entry)
     if (files.exists(marker) || (!hasOwn && files.exists(directory + entry))) {
@@ -76,7 +76,7 @@ function addMountPoint(files: Files, source: string, target: string): void {
   files.write(target, '')
 }
 
-/** Deletes those of earlier boots, unless a pod has left a mount there. */
+/** Returns the /run of this boot. Deletes those of earlier boots, unless a pod has left a mount there. */
 function runDirectory(files: Files, parent: string, bootId: string): string {
   for (const name of files.exists(parent) ? files.list(parent) : [])
     if (name !== bootId && mountPointsUnder(files, `${parent}/${name}`).length === 0)

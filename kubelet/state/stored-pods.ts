@@ -15,11 +15,11 @@ export interface StoredPod {
   readonly createdAtMs: number
   readonly namespace: string
   readonly name: string
-  /** Empty if it uses the node's network, or has no network yet. */
+  /** The pod's IPs. Empty if it uses the node's network, or has no network yet. */
   readonly addresses: readonly string[]
   /** Its network namespace, if it has addresses. */
   readonly networkPath: string
-  /** Those that run. */
+  /** Only the running containers. */
   readonly containers: readonly (StoredProcess & { readonly directory: string })[]
 }
 
@@ -72,7 +72,7 @@ export async function signalPods(
   }
   const deadlineMs = clock.monotonicMs() + signalTimeoutMs
   const signalled = new Set<number>()
-  // A process that waits for its disk stops before it runs any code of its own.
+  // State D counts as stopped: a process that waits for its disk stops before it runs its own code again.
   const hasStopped = (pid: number) =>
     signal === 'SIGSTOP' && signalled.has(pid) && /[TtD]/.test(processes.find(pid)?.state ?? 'T')
   for (;;) {
@@ -84,7 +84,7 @@ export async function signalPods(
   }
 }
 
-/** The node's next kubelet then finds that it has booted. See `own-state.ts`. */
+/** Counts a power loss, which changes the boot id that the node's next kubelet sees. See `own-state.ts`. */
 export function recordPowerLoss(files: Host['files'], rootDir: string): void {
   if (files.exists(rootDir)) files.write(`${rootDir}/power-losses`, '.', { append: true })
 }

@@ -94,7 +94,7 @@ export class HostProcesses implements LogReader {
 
   #podOf(entry: HostProcess): Pod {
     const { name, component, tier, image, command, nodeName, annotations = {} } = entry
-    // Prometheus copies pod labels to the target. The pods share an address, its default for `instance`.
+    // Prometheus copies pod labels to the target. `instance` would default to the address, which is shared.
     const labels = { component, tier, instance: name }
     // Without explicit zero requests, the scheduler would assume defaults and avoid this node.
     const resources = { requests: { cpu: '0', memory: '0' } }

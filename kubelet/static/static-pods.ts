@@ -15,7 +15,7 @@ import { manifestPathOf } from './local-pod.ts'
 const manifestBytesMax = 10 * 1024 * 1024
 
 interface Manifest {
-  /** As it was last parsed. */
+  /** The file's content when it was last parsed. */
   readonly text?: string
   /** The last valid pod. */
   readonly pod?: Pod | undefined

@@ -18,9 +18,9 @@ export const tunnelProtocol = `SPDY/3.1+${portForwardProtocol}`
 
 const dialTimeoutMs = 10_000
 const streamsMax = 1000
-/** SPDY has no flow control here. Above this backlog for one connection, all of them wait. */
+/** SPDY has no flow control here. If one connection's backlog exceeds this, all connections wait. */
 const backlogBytesMax = 4 * 1024 * 1024
-/** The connection is then dropped if its server reads nothing for this long. */
+/** A connection with such a backlog is dropped if its server reads nothing for this long. */
 const stallMs = 15_000
 
 export interface PortForwardOptions {

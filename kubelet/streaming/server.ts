@@ -196,7 +196,7 @@ class KubeletServer {
       })
     const host = sandbox.ip || this.#context.config.address
     const dial = async (port: number, timeoutMs: number): Promise<PodConnection> => {
-      // The session outlives the pod, whose IP is then unreachable or belongs to another pod.
+      // The session can outlive the pod, whose IP is then unreachable or belongs to another pod.
       const isRunning = (await runtime.list(sandbox.podUid)).some(({ state }) => state === 'running')
       if (!isRunning || worker.sandbox?.id !== sandbox.id) throw new PodGone(`pod "${name}" is not running`)
       return await network.dial({ host, port, timeoutMs, signal, inside: sandbox })

@@ -64,7 +64,7 @@ export function localPathCall(host: StorageHost): DriverCall {
         const { name, parameters, capacityRange, volumeCapabilities } = call.request
         const owner = ownerParameters.map((key) => parameters?.[key] ?? '').filter((part) => part !== '')
         const fileName = [name, ...owner].join('_').slice(0, nameLengthMax)
-        // A volume of several nodes stands for a file server, which does not lose power with one of them.
+        // A multi-node volume gets no disk: it stands for a file server, which outlasts a power cut.
         const isShared = volumeCapabilities.some(({ accessMode }) => accessMode.mode.startsWith('MULTI_NODE'))
         const image = isShared
           ? undefined

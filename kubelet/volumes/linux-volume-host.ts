@@ -61,7 +61,7 @@ export class LinuxVolumeHost implements VolumeHost {
     const path = this.#volume(options.podUid, options.volume)
     const { medium, fsGroup } = options
     if (this.#files.exists(path) && (medium === 'disk' || isMountPoint(this.#files, path))) return path
-    // The volume appears with its mode, or a crash in between would leave one that the pod cannot write to.
+    // Rename it into place, or a crash before the chmod would leave a volume that the pod cannot write to.
     if (medium === 'disk') {
       const unfinished = this.#volume(options.podUid, `.${options.volume}.new`)
       this.#files.makeDirectory(unfinished)
@@ -94,7 +94,7 @@ export class LinuxVolumeHost implements VolumeHost {
       : undefined
     const isSame = current !== undefined && this.#isSame(`${directory}/${current}`, options.files)
     const next = isSame ? current : this.#writeVersion(options, current)
-    // Also if nothing has changed, because a crash may have come between the version and its links.
+    // Link even if nothing has changed, because a crash may have come between the version and its links.
     const visible = new Set(options.files.map((file) => file.path.split('/')[0] ?? ''))
     for (const name of visible) {
       if (!this.#files.exists(`${directory}/${name}`))
@@ -281,7 +281,8 @@ export class LinuxVolumeHost implements VolumeHost {
       this.#files.rename(directory, `${directory}.deleted-${count}`)
     } catch (error) {
       if (!(error instanceof FilesError && ['ENOSPC', 'EDQUOT', 'EXDEV'].includes(error.code))) throw error
-      // A full disk or overlayfs can refuse the rename. Blocking the kubelet also keeps the pod away.
+      // A full disk or overlayfs can refuse the rename. A synchronous deletion also keeps the pod from
+      // returning meanwhile.
       this.#files.removeTree(directory)
     }
   }

@@ -26,7 +26,7 @@ import { hugePageVolumeOf } from '../pods/huge-pages.ts'
 
 interface Token {
   readonly text: string
-  /** Both on the wall clock, by which the apiserver judges a token. */
+  /** This and `renewAtMs` are on the wall clock, by which the apiserver judges a token. */
   readonly issuedAtMs: number
   readonly renewAtMs: number
 }

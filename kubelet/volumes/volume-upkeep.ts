@@ -121,7 +121,7 @@ export class VolumeUpkeep {
   }
 }
 
-/** Any other failure is the pod's own, and may last indefinitely. */
+/** Whether the API is unavailable. Any other failure is the pod's own, and may last indefinitely. */
 function isOutage(error: unknown): boolean {
   return (
     error instanceof NetworkError || (error instanceof ApiError && (error.code >= 429 || error.code === 401))

@@ -130,7 +130,7 @@ function securityContextOf(
   const [user = '', imageGroup = ''] = spec.user.split(':')
   const group = spec.group ?? (/^\d+$/.test(imageGroup) ? Number(imageGroup) : undefined)
   const types = { 'runtime-default': 'RuntimeDefault', unconfined: 'Unconfined' } as const
-  // The runtime puts CAP_ in front of each name. One that has it already grants nothing, but must still drop.
+  // The runtime adds CAP_ to each name, so a name with that prefix has no effect. Strip it for a drop.
   const drop = security.droppedCapabilities.map((name) => name.replace(/^CAP_/i, ''))
   return {
     capabilities: { add: security.addedCapabilities, drop },

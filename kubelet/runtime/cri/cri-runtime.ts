@@ -206,7 +206,7 @@ export class CriRuntime implements RemoteRuntime {
       const output = [stdout, stderr].map((bytes) => new TextDecoder().decode(bytes)).join('')
       return { exitCode, output: output.slice(0, execOutputMax) }
     } catch (error) {
-      // containerd has one gRPC code for both.
+      // containerd has the same gRPC code for a command that could not start and for other failures.
       const code = messageOf(error).includes('failed to start exec') ? 'E_RUNTIME_START' : 'E_RUNTIME_EXEC'
       throw new RuntimeError(code, `command ${JSON.stringify(command)}: ${messageOf(error)}`)
     }

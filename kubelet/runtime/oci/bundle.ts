@@ -181,7 +181,7 @@ async function makeImageVolumes(
   directory: string,
 ): Promise<readonly ContainerMount[]> {
   const mounts: ContainerMount[] = []
-  // The versions of cp(1) have no common way to copy a directory that is known only by its descriptor.
+  // tar is used because cp(1) has no portable way to copy a directory that is known only by its descriptor.
   const archive = `${directory}/volume.tar`
   const flags = ['--file', archive, '--numeric-owner', '--xattrs', '--xattrs-include=*', '--sparse', '.']
   const tar = (mode: string, cwd: string) =>

@@ -57,7 +57,7 @@ export class ContainerLogs {
   readonly #directory: string
   readonly #names: string
   readonly #logDir: string
-  /** Undefined where the machine's log directory cannot be written. */
+  /** The host's log directory, in which the links are published. Undefined if it cannot be written. */
   #published: string | undefined
 
   /** Creates the log directories. */
@@ -96,7 +96,7 @@ export class ContainerLogs {
     this.#files.symlink(target, `${this.#published}/containers/${name}`)
   }
 
-  /** The links may have been lost, or lead to where the node's directory was before. */
+  /** Creates the links again. They may have been lost, or lead to where the node's directory was before. */
   reopen(container: LoggedContainer): void {
     try {
       this.open(container)

@@ -28,7 +28,7 @@ export function openExecSession(options: ExecCommand): ExecSession {
   const exited = exitOf(child).then((code) => ({ code, failure: takeFailure(options) }))
   return {
     read: () => chunks.read(),
-    // A command need not read its input, so an error is not the session's.
+    // A write error is ignored, because a command need not read its input.
     write: (bytes) =>
       new Promise((resolve) => {
         if (child.stdin === null || child.stdin.destroyed) resolve()

@@ -235,7 +235,7 @@ class LinuxRuntime implements OciRuntime {
     this.#execCount += 1
     const { files, processes, architecture } = this.#options
     const file = this.#fileOf(id, `exec-${processes.pid}-${this.#execCount}`)
-    // These are runc's words for a container in the cgroup freezer.
+    // The message is the one that runc gives for a container in the cgroup freezer.
     if (files.exists(`${file.bundle}/frozen`))
       throw new RuntimeError('E_RUNTIME_EXEC', 'cannot exec in a paused container')
     const processFile = writeProcessFile(files, file, process)

@@ -2,9 +2,9 @@
  * The shared PID namespace of a pod (`shareProcessNamespace`). A PID namespace lasts as long as its PID 1, so
  * a pause process outside all containers holds it and reaps orphans.
  *
- * A container that may ptrace can take over PID 1, so the pause process has no privileges. It runs as
- * `nobody` in the pod's network and IPC namespaces, with an empty root and its executable on a read-only
- * mount.
+ * A container with CAP_SYS_PTRACE can take control of PID 1, so the pause process drops all privileges. It
+ * runs as `nobody` in the pod's network and IPC namespaces, with an empty root and its executable on a
+ * read-only mount.
  *
  *     pause/<pod uid>    `<pid> <start ticks>`, for a restarted kubelet
  *     pause/root         the mount point of the empty root, within the pause process's mount namespace
@@ -17,20 +17,21 @@ import program from './pid-namespace.pl' with { type: 'text' }
 
 export interface PidNamespaces {
   /**
-   * Returns the path of the pod's namespace, creating it if needed. `join` adds a pid to the pod's cgroup.
+   * Returns the path of the pod's PID namespace, creating it if needed. `join` is then called with the pid of
+   * the new pause process, and must move that process into the pod's cgroup.
    */
   open(
     podUid: string,
     namespaces: Pick<SandboxNamespaces, 'networkPath' | 'ipcPath' | 'user'>,
     join: (pid: number) => void,
   ): Promise<string>
-  /** Kills every process in the namespace. Idempotent. */
+  /** Kills the pause process, whereupon the kernel kills every process in its namespace. Idempotent. */
   close(podUid: string): void
 }
 
 /**
- * System calls that Perl has no built-in for: mount, pivot_root, umount2, setsid, setresgid, setresuid,
- * close, unshare and setns.
+ * By architecture, the numbers of the system calls that Perl has no built-in for, in this order: mount,
+ * pivot_root, umount2, setsid, setresgid, setresuid, close, unshare and setns.
  */
 const systemCalls: Readonly<Record<string, readonly number[]>> = {
   amd64: [165, 155, 166, 112, 119, 117, 3, 272, 308],

@@ -20,7 +20,7 @@ import { writeProcessFile } from './runtime-files.ts'
 type ShutdownPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 
 const graceSecondsMax = 60
-/** That of `system-cluster-critical`. */
+/** The priority of the class `system-cluster-critical`. */
 const criticalPriority = 2_000_000_000
 /** The minimum time after the stop signal, even if the preStop hook used up the grace period. */
 const signalGraceMs = 2000

@@ -17,7 +17,7 @@ export const idsPerPod = 65_536
 
 /** Above the ranges that useradd hands out, and below 2^31, which some programs treat as negative. */
 const defaultRange = { first: 2 ** 30, count: 2 ** 30 }
-/** Has mounts only in a launcher's mount namespace. */
+/** Where a launcher makes its idmapped mounts. They are visible only in its own mount namespace. */
 const stagingDirectory = '/run/skedia-userns'
 const createTimeoutMs = 60_000
 const unshareCalls: Readonly<Record<string, number>> = { amd64: 272, arm64: 97 }
