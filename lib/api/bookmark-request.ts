@@ -10,7 +10,7 @@ export const watchIdHeader = 'x-skedia-watch'
 export const bookmarksPath = '/api/bookmarks'
 
 export interface BookmarksResponse {
-  /** It includes every write that was acknowledged before the request. */
+  /** A store revision that includes every write that was acknowledged before the request. */
   readonly revision: number
   /** The watches that will deliver a bookmark of at least that revision, unless they end first. */
   readonly watches: readonly string[]

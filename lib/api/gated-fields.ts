@@ -33,7 +33,7 @@ const where = (fields: KindFields, isGated: Condition): readonly GatedField[] =>
 
 const gatedFields: Partial<Record<UpstreamGate, readonly GatedField[]>> = {
   ClusterTrustBundleProjection: inPodSpecs('volumes.*.projected.sources.*.clusterTrustBundle'),
-  // 1.33 refuses these policies instead.
+  // Kubernetes 1.33 refuses these restart policies instead of dropping them.
   ContainerRestartRules: [
     ...inPodSpecs(`${anyContainer}.restartPolicyRules`),
     ...where(inPodSpecs('containers|ephemeralContainers.*.restartPolicy'), (_, { minor }) => minor >= 34),
@@ -125,7 +125,7 @@ interface DisabledFeature {
   readonly fields: readonly { readonly pattern: string; readonly isGated: (value: unknown) => boolean }[]
 }
 
-/** A cache of a pure computation, by kind. */
+/** Caches the disabled features by kind. They depend only on `Features`, so the cache is safe to share. */
 const disabledByFeatures = new WeakMap<Features, Map<string, readonly DisabledFeature[]>>()
 
 function disabledIn(features: Features, kind: string): readonly DisabledFeature[] {
@@ -174,7 +174,7 @@ export function withGatesApplied(
   return object
 }
 
-/** Takes back the defaults that `filled` has in fields of `given` whose gate is off. */
+/** `filled` is `given` with defaults. Removes those of them that are in fields whose gate is off. */
 export function withoutGatedDefaults({ gates }: Features, given: KubeObject, filled: KubeObject): KubeObject {
   const spec = podSpecPaths.get(given.kind)
   if (gates.ImageVolume || spec === undefined) return filled

@@ -95,7 +95,7 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly shortNames: readonly string[]
   readonly categories: readonly string[]
   readonly verbs: readonly Verb[]
-  /** The OpenAPI definition name, such as `io.k8s.api.core.v1.Pod`. It is the key into `api/meta/schema`. */
+  /** The OpenAPI definition name, such as `io.k8s.api.core.v1.Pod`. It is the key into `meta/schema.ts`. */
   readonly definition: string
   /** For custom resources, the CRD's schema. It replaces the entry in the schema table. */
   readonly schema?: Schema

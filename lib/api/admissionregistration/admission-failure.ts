@@ -11,7 +11,7 @@ export type AdmissionFailure = PhaseFailure | { readonly code: 'webhook-conversi
 
 type PhaseFailure = { readonly phase: 'mutating' | 'validating' } & (
   | {
-      /** An unreachable webhook has not seen the request, so it fails for any other too. */
+      /** An unreachable webhook has not seen the request, so any other request would fail too. */
       readonly code: 'webhook-unreachable' | 'webhook-failed'
       readonly configuration: string
     }

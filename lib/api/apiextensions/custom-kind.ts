@@ -115,7 +115,9 @@ export function customKind(
   )
 }
 
-/** Changes with a CRD's spec, and when its deletion begins. Those of metrics.k8s.io have no uid. */
+/**
+ * Changes with a CRD's spec, and when its deletion begins. The built-in CRDs of metrics.k8s.io have no uid.
+ */
 export function schemaRevisionOf({ metadata }: Pick<KubeObject, 'metadata'>): string {
   return `${metadata.uid ?? ''}/${metadata.generation ?? 0}`
 }

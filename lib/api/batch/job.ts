@@ -50,7 +50,7 @@ function withGeneratedSelector(job: Job, spec: JobSpec): JobSpec {
 
 function prepareForCreate(job: Job): Job {
   const spec = withGeneratedSelector(job, job.spec ?? { template: {} })
-  // As in Kubernetes, labels that were defaulted are the template's own map, and so get what is added to it.
+  // As in Kubernetes, a Job whose labels were defaulted from its template also gets the generated labels.
   const isShared = job.metadata.labels && job.metadata.labels === job.spec?.template?.metadata?.labels
   const metadata = isShared ? { ...job.metadata, labels: spec.template.metadata?.labels } : job.metadata
   return { ...job, metadata, status: {}, spec }

@@ -37,7 +37,7 @@ const itemKindOf = (type: CelType): string => (type.kind === 'list' ? type.eleme
 const hasOrderedItems = (list: CelType): boolean =>
   list.kind !== 'list' || !unordered.includes(itemKindOf(list))
 
-/** Whether Kubernetes has the overload, for the functions of which Skedia has more. A method has a dot. */
+/** Whether Kubernetes has an overload, for functions where Skedia has more. Methods start with a dot. */
 const hasOverload = lookupTable<(first: CelType, count: number) => boolean>({
   '.flatten': (list, count) => count > 1 || ['list', 'dyn', 'parameter'].includes(itemKindOf(list)),
   '.isSorted': hasOrderedItems,
@@ -99,7 +99,7 @@ function callProblem(call: Expression, evaluate: (constant: Expression) => unkno
   const { name, args } = call
   const pattern = args[call.node === 'call' ? 1 : 0]
   const text = args[0]?.node === 'literal' ? args[0].value : undefined
-  // The evaluator also reads a date without a time.
+  // Kubernetes refuses a date without a time, which Skedia's evaluator accepts.
   if (name === 'timestamp' && typeof text === 'string' && !text.includes('T'))
     return 'invalid timestamp argument'
   try {

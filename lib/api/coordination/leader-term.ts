@@ -25,11 +25,13 @@ export interface TermId {
 export interface TermRecord {
   readonly id: string
   /**
-   * When the next renewal is overdue. Its presence is the promise that all of the holder's writes are fenced,
-   * so that a standby may replace it at any time.
+   * The time after which the next renewal is overdue. By setting it, the holder promises that all of its
+   * writes are fenced, so that a standby may replace it at any time.
    */
   readonly renewsWithinMs?: number | undefined
-  /** The holder replaced another early, whose duration has not passed yet. */
+  /**
+   * The holder has replaced its predecessor early, and the predecessor's lease duration has not passed yet.
+   */
   readonly isOverlapping?: boolean | undefined
   /** Added by an apiserver when the holder's connection has closed. */
   readonly isDisconnected?: boolean | undefined
@@ -52,7 +54,10 @@ export function withoutTermRecord<L extends Lease>(lease: L): L {
   return { ...lease, metadata: { ...lease.metadata, annotations } }
 }
 
-/** Other programs keep annotations that they do not know, so a record counts only for its own renewal. */
+/**
+ * The record of a Lease, if it was written with the present renewal. Other programs keep annotations that
+ * they do not know, so an older record may be another holder's.
+ */
 export function termRecordOf(lease: Lease | undefined): TermRecord | undefined {
   const record = parse(lease?.metadata.annotations?.[termAnnotation])
   if (!isObject(record) || typeof record.id !== 'string') return undefined

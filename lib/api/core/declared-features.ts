@@ -16,7 +16,7 @@ export function declaredFeaturesOf({ gates }: Features): readonly string[] | und
   return gates.NodeDeclaredFeatures && names.length > 0 ? names : undefined
 }
 
-/** Without `previous`, the features that the node lacks for a new pod. */
+/** The features that the node lacks for a change from `previous`, or else for a new pod. */
 export function undeclaredFeatures(
   node: Pick<Node, 'status'>,
   spec: PodSpec,

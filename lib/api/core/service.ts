@@ -132,7 +132,7 @@ const columns: readonly Column<Service>[] = [
 function withStatusDefaults(service: Service): Service {
   const given = service.status?.loadBalancer?.ingress
   const ingress = mapList(given, (entry) => (entry.ip ? withDefaults(entry, { ipMode: 'VIP' }) : entry))
-  // A status always has `loadBalancer`, which is no pointer in Go.
+  // A status always has `loadBalancer`, because that field is not a pointer in Go.
   return ingress === given && (!service.status || service.status.loadBalancer)
     ? service
     : { ...service, status: { ...service.status, loadBalancer: ingress ? { ingress } : {} } }

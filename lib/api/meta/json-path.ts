@@ -22,7 +22,7 @@ export class JsonPathError extends Error {
 type Step = (value: unknown) => readonly unknown[]
 export type JsonPath = (value: unknown) => readonly unknown[]
 
-/** A plain chain of fields, as a selectable field has, is cheap at any length. */
+/** Limits a path with brackets or `..`. A plain chain of fields is cheap at any length. */
 const lengthMax = 1024
 
 /** Parses a path. Enclosing braces are optional. @throws JsonPathError */

@@ -62,7 +62,7 @@ const unmanaged = setOfPaths([
   ].map((field) => ['f:metadata', `f:${field}`]),
 ])
 const signingRequest = 'io.k8s.api.certificates.v1.CertificateSigningRequest'
-/** By subresource. */
+/** The fields of a CertificateSigningRequest that are never managed, by subresource. */
 const unmanagedInSigningRequest = new Map([
   ['', unionSets(unmanaged, setOfPaths([['f:spec']]))],
   ['status', unionSets(unmanaged, setOfPaths([['f:spec'], ['f:status', 'f:conditions']]))],

@@ -80,7 +80,9 @@ function layoutOf(definition: Definition): Layout {
 
 // ---- reading
 
-/** Unlike `nested`, it has no limit on depth, which a CRD's schema could reach. */
+/**
+ * Reads a nested message. Unlike `reader.nested`, it has no depth limit, which a CRD's schema could reach.
+ */
 function readDelimited<T>(reader: ProtoReader, read: (inner: ProtoReader) => T): T {
   return read(new ProtoReader(reader.bytes()))
 }

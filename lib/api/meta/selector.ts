@@ -19,7 +19,10 @@ export interface Requirement {
   readonly values: readonly string[]
 }
 
-/** A compiled selector. All requirements must match. If `nothing` is set, it never matches. */
+/**
+ * A compiled selector. All requirements must match, so one without any matches every object. `nothing` marks
+ * the selector that matches no object, which no list of requirements stands for.
+ */
 export interface Selector {
   readonly requirements: readonly Requirement[]
   readonly nothing?: true
@@ -45,9 +48,9 @@ function newRequirement(key: string, operator: SelectorOperator, values: readonl
   if (problems.length > 0) {
     throw new SelectorError(`key: Invalid value: ${JSON.stringify(key)}: ${problems.join('; ')}`)
   }
-  const isOrder = operator === 'gt' || operator === 'lt'
+  const isComparison = operator === 'gt' || operator === 'lt'
   for (const value of values) {
-    if (isOrder && !/^-?\d+$/.test(value)) {
+    if (isComparison && !/^-?\d+$/.test(value)) {
       throw new SelectorError(
         `values[0]: Invalid value: ${JSON.stringify(value)}: for 'Gt', 'Lt' operators, the value must be an integer`,
       )
@@ -286,7 +289,10 @@ function formatRequirement({ key, operator, values }: Requirement): string {
   }
 }
 
-/** The inverse of `parseLabelSelector`. No string stands for `nothing`, which prints as the empty one. */
+/**
+ * The inverse of `parseLabelSelector`, except for the selector `nothing`. It has no syntax and is formatted
+ * as '', which would be parsed as `everything`.
+ */
 export function formatSelector(selector: Selector): string {
   return selector.requirements.map(formatRequirement).join(',')
 }

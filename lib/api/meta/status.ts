@@ -322,7 +322,10 @@ export function isInvalid(error: unknown): boolean {
   return reasonOf(error) === 'Invalid'
 }
 
-/** An admission policy also answers Invalid, but names no field, and may accept the same request later. */
+/**
+ * Whether an object failed field validation, so that a retry cannot succeed. An admission policy also
+ * responds with Invalid, but names no field, and may accept the same request later.
+ */
 export function failedValidation(error: unknown): boolean {
   if (!(error instanceof ApiError) || error.reason !== 'Invalid') return false
   return (error.status.details?.causes ?? []).some(({ field }) => field !== undefined)

@@ -71,8 +71,8 @@ export function age(since: string | undefined, nowMs: number): string {
 const clockSkewMs = 60_000
 
 /**
- * The time until `durationMs` has passed since a timestamp. One from the future shows that the clock has been
- * set back, perhaps by years, and the wait then counts as over.
+ * The time until `durationMs` has passed since a timestamp. A timestamp from the future shows that the clock
+ * has been set back, perhaps by years, and the wait then counts as over.
  */
 export function remainingWaitMs(sinceMs: number, durationMs: number, nowMs: number): number {
   return sinceMs > nowMs + clockSkewMs ? 0 : sinceMs + durationMs - nowMs

@@ -118,7 +118,9 @@ interface Child {
 const duplicated: Typed = { type: { kind: 'any' }, field: undefined }
 const setItem: Typed = { type: { kind: 'any' }, field: undefined }
 
-/** A new string would have to be hashed and interned again for each set and object that has it as a key. */
+/**
+ * Memoized, because a new string is hashed and interned again for each set or object that has it as a key.
+ */
 const fieldElement = memoize((name) => ({ element: `f:${name}` }))
 
 /** The parts of a granular value, by path element. */
@@ -151,7 +153,7 @@ function isDeclared({ type, custom, isResource }: Typed, element: string): boole
   return custom === undefined ? type?.kind === 'struct' : ownProperty(custom, name) !== undefined
 }
 
-/** An item may omit some of its keys, as a device's status omits `shareID`. */
+/** Only the lack of all keys is an error: an item may omit some, as a device's status omits `shareID`. */
 function omitsAllKeys(item: unknown, shape: Shape): boolean {
   if (shape.kind !== 'list') return false
   const own = isObject(item) ? item : {}
@@ -234,7 +236,7 @@ function collect(target: Map<string, FieldSet>, element: string, set: FieldSet):
  * would serialize them.
  */
 export function compareValues(before: unknown, after: unknown, typed: Typed, addsZeros = false): Comparison {
-  // Untyped values can be nested so deeply that this check at every level would take quadratic time.
+  // Untyped values skip `deepEqual`: they can nest so deeply that a call at every level takes quadratic time.
   if (before === after || (typed.type !== undefined && deepEqual(before, after))) return noDifference
   if (before === undefined) return { ...noDifference, added: allPathsOf(after, typed, addsZeros) }
   if (after === undefined) return { ...noDifference, removed: allPathsOf(before, typed, addsZeros) }

@@ -89,7 +89,7 @@ function expressionProblems(field: string, expression: string, features: Feature
   if (tooLong.length > 0) return tooLong
   try {
     const program = compileSelector(expression)
-    // A template that an earlier release has stored must still give valid claims.
+    // A lenient cluster skips this check, so that a template of an earlier release still gives valid claims.
     const problem = features.isLenient ? undefined : program.portabilityProblem(features)
     return collect(
       problem !== undefined && invalidValue(field, expression, problem),

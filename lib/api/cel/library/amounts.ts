@@ -93,7 +93,7 @@ const quantities: readonly Overload[] = [
     run: (text) => isReadable(() => readQuantity(text)),
     cost: traversalCost(),
   }),
-  // Kubernetes documents the second form, but has only the first.
+  // Kubernetes documents `q.sign()`, but implements only `sign(q)`.
   ...[globalFunction, memberFunction].map((declare) =>
     declare('sign', {
       parameters: quantityType,
