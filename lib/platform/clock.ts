@@ -41,8 +41,8 @@ export function livenessClock(clock: Clock): Clock {
 }
 
 /**
- * For a loop that reacts to changes of API objects or to faults, and is done with one after a minute and two
- * of its periods. Later rounds may be left out until the next change.
+ * For a loop that reacts to changes of API objects or to faults, and finishes its reaction within a minute
+ * plus two of its periods. Later rounds may be left out until the next change.
  * @param gapMsMax for a loop that also waits for something to age: it runs at least this often
  */
 export function pollingClock(clock: Clock, gapMsMax = Number.POSITIVE_INFINITY): Clock {

@@ -180,7 +180,7 @@ export class LoopDisk {
     await this.#run('flock', this.image, 'sh', '-c', mountOnce, this.image, this.#mountPoint)
   }
 
-  /** Creates the ballast file if it is missing. The disk must be mounted. */
+  /** Whether the mounted disk has lost power. The probe is a write, which creates a missing ballast file. */
   #isShutDown(): boolean {
     try {
       this.#host.files.write(`${this.#mountPoint}/ballast`, '', { append: true })
@@ -221,7 +221,9 @@ export class LoopDisk {
     await this.#guarded('run', 'sh', '-c', script, size, ...fsync)
   }
 
-  /** A sync would commit the journal and so save the user's unsynced changes. It happens only if needed. */
+  /**
+   * Empties the ballast, but only if needed: its sync commits the journal, with the user's unsynced changes.
+   */
   async #free(): Promise<void> {
     if (!this.#isFree()) await this.#guarded('run', 'sh', '-c', ': >ballast && "$0" "$@" ballast', ...fsync)
   }

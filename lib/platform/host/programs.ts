@@ -132,12 +132,12 @@ export function findStaticBusybox(files: Files, env: Environment): string | unde
   return found.find((path) => hasHttpd(files, path)) ?? found[0]
 }
 
-/** Some builds of BusyBox leave it out. The binary lists its applets, separated by NUL. */
+/** Some builds of BusyBox leave out httpd. The binary lists its applets, separated by NUL. */
 export function hasHttpd(files: Files, busyboxPath: string): boolean {
   return Buffer.from(files.readBytes(busyboxPath)).includes('\0httpd\0')
 }
 
-/** Whether it is a 64-bit little-endian ELF file without a PT_INTERP program header. See elf(5). */
+/** Whether the file is a 64-bit little-endian ELF file without a PT_INTERP program header. See elf(5). */
 export function isStaticExecutable(files: Files, path: string): boolean {
   const [elfMagic, elf64LittleEndian, interpreterType] = [0x7f454c46, 0x0201, 3]
   const bytes = files.readBytes(path, { position: 0, length: 4096 })

@@ -1,6 +1,6 @@
 /**
  * Tells the simulation when a component begins to decide something, such as one reconcile. The simulation
- * then checks that each irreversible action of that decision rests on a state that is no older.
+ * then checks that each irreversible action of that decision rests on data from after its start.
  */
 
 let observer: ((signal: AbortSignal) => void) | undefined

@@ -49,7 +49,7 @@ export interface TimelineEvents {
   readonly spans: Span[]
 }
 
-/** Later events are dropped. Encoding more would block a store member for longer than a heartbeat. */
+/** Events beyond this count are dropped. Encoding more would block a store member for over a heartbeat. */
 const eventsMax = 50_000
 
 export class Timeline {

@@ -4,7 +4,11 @@ import { gunzipSync } from 'node:zlib'
 import { codeOf, messageOf } from '../assert.ts'
 import { closing, guarded } from './file-calls.ts'
 
-/** Follows links. @returns undefined as soon as there is more than `sizeBytesMax` @throws FilesError */
+/**
+ * Reads a file or pipe, following symbolic links.
+ * @returns undefined as soon as there is more than `sizeBytesMax`
+ * @throws FilesError
+ */
 export function readAtMost(path: string, sizeBytesMax: number): Uint8Array | undefined {
   const read = (fd: number): Uint8Array | undefined => {
     const stat = fs.fstatSync(fd)

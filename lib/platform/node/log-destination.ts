@@ -16,7 +16,7 @@ export function fileDestination(
     try {
       writeSync(descriptor, waiting)
     } catch {
-      // There is nowhere left to report it.
+      // The process is exiting, and the error cannot be logged.
     }
   }
   const flush = (): void => {

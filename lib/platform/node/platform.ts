@@ -31,7 +31,7 @@ export function createNodePlatform(
     options.fatal ??
     ((error: Error) => {
       log.error('fatal error, exiting', { error })
-      // A command has no log.
+      // A command has no log, so it prints the error.
       if ('logLevel' in options && options.logLevel === 'silent')
         process.stderr.write(`fatal error, exiting: ${error.stack}\n`)
       process.exit(exitCodeFatal)

@@ -4,7 +4,7 @@ const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 const listeners = new Set<(cause: string) => void>()
 
 /**
- * Calls `listener` once, when the process exits or gets a signal to do so. It must be synchronous.
+ * Calls `listener` once, when the process exits or gets a signal to do so. The listener must be synchronous.
  * @returns a function that removes it
  */
 export function beforeProcessEnds(listener: (cause: string) => void): () => void {

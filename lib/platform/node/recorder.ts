@@ -6,9 +6,9 @@ import { appendFile, mkdir, readFile, rename, stat } from 'node:fs/promises'
 import { parse } from 'node:path'
 import type { Recorder } from '../recorder.ts'
 
-/** A larger file replaces `NAME.jsonl.1`. No more than this waits in memory. */
+/** Beyond this size, the file is rotated to `NAME.jsonl.1`. It also limits the events that wait in memory. */
 export const recordBytesMax = 128 * 1024
-/** The write should not compete with the election itself. SIGKILL loses the events that still wait. */
+/** Writes are delayed so as not to compete with the election. SIGKILL loses the events that still wait. */
 const delayMs = 25
 
 /** `path` is `DIRECTORY/NAME.jsonl`, with the name of the process. The directory's parent must exist. */
@@ -27,7 +27,7 @@ export function createFileRecorder(path: string): Recorder {
     while (waiting !== '') {
       const text = waiting
       waiting = ''
-      // `skedia status` reports a disk that cannot be written.
+      // The error is ignored, because `skedia status` already reports a disk that cannot be written.
       await append(text).catch(() => {})
     }
     isBusy = false

@@ -21,7 +21,7 @@ export class Inode {
   mode = 0o600
   modifiedMs = 0
   number = 0
-  /** Of a symbolic link. */
+  /** The target of a symbolic link. */
   target: string | undefined
   current: Uint8Array = new Uint8Array(0)
   sizeBytes = 0
@@ -282,7 +282,7 @@ export class SimDisk {
       renameSoon: (from, to, done) =>
         this.#soonUnlessFailed(owner, done, () => {
           this.#rename(from, to)
-          // The power may fail between the two.
+          // The power may fail between the rename and the sync.
           this.#soon(owner, () => {
             this.#syncDirectory(parentOf(to))
             done(undefined)
@@ -381,7 +381,7 @@ export class SimDisk {
     else start()
   }
 
-  /** `run`, whose errors go to `done`. */
+  /** Like `#soon`, but passes a FilesError of `run` to `done`. */
   #soonUnlessFailed(owner: EventOwner, done: (error: FilesError | undefined) => void, run: () => void): void {
     this.#soon(owner, () => {
       try {

@@ -28,7 +28,7 @@ export interface EventOwner {
 }
 
 interface ScheduledEvent {
-  /** In liveness time while the event is in that queue. */
+  /** When the event is due: in liveness time while it is in `#livenessHeap`, and otherwise in true time. */
   timeUs: number
   /** The delay of a polling timer, and otherwise 0. */
   readonly periodUs: number
@@ -100,11 +100,13 @@ class EventHeap {
 /** More events than this at one instant indicate an infinite loop. */
 const eventsPerInstantMax = 200_000
 
-/** Longer than any failure detector takes. The slowest gives a new node a minute to report. */
+/**
+ * How long the loop stays awake after a disturbance. The slowest failure detector gives a new node a minute.
+ */
 const disturbanceUs = 90_000_000
-/** Lets the members and clients of the store finish what follows a write. */
+/** How long the loop stays awake after a change, so that the store's members and clients finish a write. */
 const settleUs = 150_000
-/** A server that takes longer to respond is stuck on a fault, which further heartbeats do not cure. */
+/** How long requests keep the loop awake. A slower server is stuck on a fault that heartbeats do not cure. */
 const servingUs = 1_000_000
 /** A polling timer runs for this long after a change, and for two more periods; see `pollingClock`. */
 const pollingUs = 60_000_000
@@ -212,7 +214,7 @@ export class EventLoop {
   noteDisturbance(): void {
     this.noteChange()
     this.#awakeUntilUs = this.#nowUs + disturbanceUs
-    // Their server may have died or been paused, and then they never end.
+    // Forget the requests in flight. If their server has died or been paused, they never end.
     this.#requests.clear()
   }
 

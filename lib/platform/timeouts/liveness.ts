@@ -73,11 +73,11 @@ export interface MonitoredPeer {
   silenceMs(): number | undefined
   slowdown(): number
   ping(): void
-  /** Called for each ping that nothing has followed in time. */
+  /** Called for each ping after which the peer has stayed silent for too long. */
   onSuspect(silentMs: number): void
 }
 
-/** Watches one peer. Any response counts as that to a ping, so a busy connection needs no pings. */
+/** Watches one peer. Any response counts as the response to a ping, so a busy connection needs no pings. */
 export class FailureDetector {
   readonly #clock: Clock
   readonly #peer: MonitoredPeer
@@ -99,7 +99,7 @@ export class FailureDetector {
     if (wasWaiting) this.#check()
   }
 
-  /** Call this when more begins to depend on the peer. */
+  /** Call this when `silenceMs` may have become shorter, such as when a request is sent. */
   expect(): void {
     const silenceMs = this.#peer.silenceMs()
     if (silenceMs === undefined || this.#pingedMs !== undefined) return
@@ -134,11 +134,11 @@ export class FailureDetector {
       this.#checkAfter(deadlinesMs.ping)
       return this.#peer.ping()
     }
-    // This process was paused or busy, so the ping may not even have left.
+    // Restart the wait if this process was paused or busy, because the ping may not even have been sent.
     if (nowMs - this.#dueMs > stretchMs(silencesMs.requests, slowdown)) this.#pingedMs = nowMs
     const leftMs = this.#pingedMs + stretchMs(deadlinesMs.ping, slowdown) - nowMs
     if (leftMs >= 1) return this.#checkAfter(leftMs)
-    // Timers run before sockets are read, so the response may be waiting.
+    // Check once more after this turn: timers run before sockets are read, so the response may be waiting.
     if (!isConfirmed) {
       this.#timer = this.#clock.setTimer(0, () => this.#check(true))
       return
@@ -167,7 +167,7 @@ export class StallRecord {
     this.#failure = { sinceMs, reason, count: this.failureCount + 1 }
   }
 
-  /** Since the last success. */
+  /** The number of failures since the last success. */
   get failureCount(): number {
     return this.#failure?.count ?? 0
   }

@@ -14,7 +14,7 @@ import type { Clock } from '../clock.ts'
 export const slowdownMax = 40
 /** The mean wait for a CPU that the unstretched timeouts tolerate. */
 const toleratedWaitMs = 40
-/** Beyond that, the slowdown is 1 more for each of these. One costly event can take many waits in a row. */
+/** Each further wait of this length adds 1 to the slowdown. One costly event can take many waits in a row. */
 const waitPerStepMs = 6
 /** Less than the shortest timeout, so that a wait which made it expire is always seen. */
 const sampleEveryMs = 200
@@ -76,7 +76,7 @@ export function stretched(clock: Clock, remoteSlowdown: () => number = () => 1):
     slowdown,
     setTimer: (delayMs, callback) => {
       const startMs = clock.monotonicMs()
-      // The next sample then covers this wait, instead of averaging it with a long, healthy past.
+      // Take a sample now, so that the next one covers only this wait and not a long, healthy past.
       clock.slowdown()
       const check = (): void => {
         const now = slowdown()

@@ -5,7 +5,7 @@
 
 /** More than one request in this time, sustained, is traffic. */
 const requestEveryMs = 200
-/** Up to this many requests at once are not. */
+/** A burst of up to this many requests is not traffic. */
 const burstMax = 5
 /** Traffic counts for at most this long after it ends. */
 const lingerMs = 1000

@@ -106,7 +106,7 @@ export class HttpExchange implements StreamHandler {
       this.#onError(error)
       response = { status: 500, headers: {}, body: 'internal error\n' }
     }
-    // HTTP/2 has no such header. Like Go's server, this one answers it with GOAWAY.
+    // HTTP/2 has no Connection header. As in Go's server, `close` makes the connection send GOAWAY.
     if (response.headers['connection'] === 'close') this.#shutDown()
     const { body } = response
     if (this.#request.method === 'HEAD') {

@@ -26,7 +26,7 @@ export const pingTimeoutMs = 15_000
 const checkEveryMs = 5000
 /** Reading the kernel's table costs about 10 ms, however few sockets there are. */
 const checksPerTableRead = 3
-/** The kernel's timeout starts at 200 ms or more and doubles, so these take at least 25 s. */
+/** The retransmission timeout starts at 200 ms or more and doubles, so this many take at least 25 s. */
 const retransmissionsMax = 7
 /** A living peer answers every window probe, but a link may lose one or two. */
 const probesMax = 3
@@ -104,7 +104,10 @@ function checkProcess(socket: Socket, peer: Peer, clock: Clock): void {
   else if (waitedMs >= stretchMs(pingTimeoutMs, clock.slowdown())) abandon(socket)
 }
 
-/** A peer has one check's time to answer a ping or a prompt. */
+/**
+ * Whether to look the socket up in the kernel's table: it may have unacknowledged data, and the peer has had
+ * one check's time to answer a ping or a prompt.
+ */
 function isSuspect([socket, { silentMs, acknowledgedBytes }]: [Socket, Peer]): boolean {
   return silentMs > quietMs && socket.remotePort !== undefined && socket.bytesWritten !== acknowledgedBytes
 }

@@ -34,7 +34,10 @@ const packages = {
 
 /** Removed from reports, so that opening one contacts no server. */
 const webFontsUrl = 'https://clinicjs.org/assets/css/fonts.css'
-/** clinic hides a frame as V8's own unless its path contains `.js`. This is removed from the report again. */
+/**
+ * clinic hides a frame as V8's own unless its path contains `.js`, so paths get this root until the report
+ * has been written.
+ */
 const markedRoot = `${sourceRoot}/bundle.js/..`
 const installTimeoutMs = 600_000
 const progressEveryMs = 30_000
