@@ -42,7 +42,15 @@ import {
   podRequestsWorkload,
   subresourcesWorkload,
 } from './requests.ts'
-import { daemonSetRollouts, keepClaims, keepJobs, keepPod, runOnce, scaleBackUp } from './second-thoughts.ts'
+import {
+  daemonSetRollouts,
+  keepClaims,
+  keepJobs,
+  keepPod,
+  replaceOwner,
+  runOnce,
+  scaleBackUp,
+} from './second-thoughts.ts'
 import { claimTemplatesWorkload, rolloutVerbs } from './stateful-sets.ts'
 import {
   claimTemplateVariants,
@@ -76,7 +84,10 @@ export const requestWorkloads: readonly Workload[] = [
 
 /** For a cluster with controllers, a scheduler and simulated kubelets. Real clusters get no variants. */
 export const clusterWorkloads: readonly Workload[] = [
-  { ...withVerbs(replicaSetsWorkload, { 'keep-pod': keepPod }), variants: replicaSetVariants },
+  {
+    ...withVerbs(replicaSetsWorkload, { 'keep-pod': keepPod, 'replace-owner': replaceOwner }),
+    variants: replicaSetVariants,
+  },
   { ...withScriptedRollouts(deploymentsWorkload), variants: deploymentVariants },
   { ...withVerbs(statefulSetsWorkload, rolloutVerbs), variants: statefulSetVariants },
   { ...withVerbs(jobsWorkload, { 'run-once': runOnce }), variants: jobVariants },

@@ -12,7 +12,7 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { controllerOf } from '../../lib/api/meta/owner.ts'
 import { indexes, strategies, taskOf, withImage } from './applications.ts'
-import { imageOf, replicated } from './manifests.ts'
+import { imageOf, replicated, templateOf } from './manifests.ts'
 import { type Verb, verb } from './workload.ts'
 
 /** Takes a pod out of its ReplicaSet, and scales that to zero. */
@@ -24,6 +24,21 @@ export const keepPod: Verb = verb({ index: indexes }, (user, { index }) =>
     await user.patch(replicaSets, controllerOf(pod)?.name ?? 'a', { spec: { replicas: 0 } })
   }),
 )
+
+/**
+ * Replaces a ReplicaSet, and creates a pod that both select. An earlier orphan makes the controller wait at
+ * its barrier meanwhile, so it may then see the new pod together with the deleted owner.
+ */
+export const replaceOwner: Verb = verb({ pauseMs: [20, 200] }, async (user, { pauseMs }) => {
+  const name = `replaced-${user.serial}`
+  const create = () => user.create(replicaSets, name, { spec: replicated(name, 2) })
+  await create()
+  await user.create(pods, `${name}-early`, { ...templateOf(name) })
+  await user.sleep(pauseMs)
+  await user.delete(replicaSets, name, { propagationPolicy: 'Background' })
+  await create()
+  await user.create(pods, `${name}-late`, { ...templateOf(name) })
+})
 
 /** Takes the completed Jobs from their CronJobs, and then turns their history off. */
 export const keepJobs: Verb = verb({}, async (user) => {
