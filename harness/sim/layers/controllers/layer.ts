@@ -11,7 +11,7 @@ import { ObjectLog } from '../../../../lib/client/model/object-log.ts'
 import { resourcePath } from '../../../../lib/client/resource-client.ts'
 import { pick, type Random, seededRandom } from '../../../../lib/platform/random.ts'
 import type { SimProcess } from '../../../../lib/platform/sim/index.ts'
-import type { Schedule } from '../../../../lib/faults/fault.ts'
+import type { Fault, Schedule } from '../../../../lib/faults/fault.ts'
 import { sampleActions } from '../../../workloads/actions.ts'
 import { modelWorkloads } from '../../../workloads/catalog.ts'
 import { isDriverDown } from '../../../workloads/csi.ts'
@@ -48,7 +48,15 @@ const choices = {
 
 export type ControllersScenario = ActionScenario<typeof choices>
 
-type Profile = 'calm' | 'stalls' | 'races' | 'restarts' | 'requests' | 'everything' | 'takeover'
+type Profile =
+  | 'calm'
+  | 'stalls'
+  | 'races'
+  | 'restarts'
+  | 'requests'
+  | 'everything'
+  | 'takeover'
+  | 'late-standby'
 
 /**
  * More faults do not find more bugs. Stale caches excuse many wrong decisions, and a calm run has none. A
@@ -62,6 +70,7 @@ const weights: readonly (readonly [Profile, number])[] = [
   ['requests', 2],
   ['everything', 2],
   ['takeover', 1],
+  ['late-standby', 3],
 ]
 const profiles = weights.flatMap(([profile, length]) => Array.from({ length }, () => profile))
 const onlyStalls = { ...noRequestFaults, stall: 33 }
@@ -92,7 +101,9 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
   const rates = ratesOf(profile, random)
   const count = BigInt(modelWorkloads.length)
   // Races are local to a namespace, so several workloads can share the cost of a cluster.
-  const moreCount = ['races', 'stalls', 'calm'].includes(profile) ? 2 : Number(random.int(3) === 0)
+  const moreCount = ['races', 'stalls', 'late-standby', 'calm'].includes(profile)
+    ? 2
+    : Number(random.int(3) === 0)
   const more = Array.from({ length: moreCount }, () => pick(random, modelWorkloads))
   const workloads = modelWorkloads.filter((each, index) =>
     workload
@@ -135,12 +146,15 @@ function stuckWatchOf(random: Random, workloads: readonly string[]): Partial<Con
 
 function ratesOf(profile: Profile, random: Random): RequestFaultRates {
   if (profile === 'calm') return noRequestFaults
-  if (profile === 'stalls') return onlyStalls
+  if (profile === 'stalls' || profile === 'late-standby') return onlyStalls
   if (profile === 'races') return { ...noRequestFaults, race: pick(random, [15, 40, 100]) }
   return { ...(profile === 'restarts' ? noRequestFaults : drawRates(random)), race: pick(random, [0, 0, 40]) }
 }
 
 function scheduleOf(profile: Exclude<Profile, 'calm' | 'stalls'>, random: Random, endMs: number): Schedule {
+  // The leaders hand over to standbys whose caches are warm, but stalled.
+  if (profile === 'late-standby')
+    return [2000, 4500, 7000, 9500].map((fromMs) => handOverAt(fromMs + random.int(1000)))
   const { controllerManagers, schedulers, nodes } = planeNames
   const others = ['lease-holders', ...controllerManagers, ...schedulers, ...nodes]
   const common = {
@@ -198,7 +212,11 @@ function cronCrashOf(random: Random, workloads: readonly string[]): Schedule {
  */
 function handOversOf(workloads: readonly string[]): Schedule {
   if (!workloads.includes('custom-owners')) return []
-  return [6000, 19_000].map((atMs) => ({ kind: 'stop', target: 'lease-holders', atMs, durationMs: 400 }))
+  return [6000, 19_000].map(handOverAt)
+}
+
+function handOverAt(atMs: number): Fault {
+  return { kind: 'stop', target: 'lease-holders', atMs, durationMs: 400 }
 }
 
 async function run(
