@@ -118,8 +118,8 @@ export type Driver =
 
 /**
  * What a fault does to the processes or the packets of its target. Reports use it to say what a run has
- * tested, and operations to find out whether a process can work. `other` stops no process and loses no
- * packet.
+ * tested, and operations to find out whether a process can work. `other` neither stops nor cuts off the
+ * target as a whole.
  */
 type Harm = 'crash' | 'power-loss' | 'freeze' | 'partition' | 'bad-network' | 'other'
 

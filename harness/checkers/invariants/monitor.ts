@@ -5,7 +5,7 @@ import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-l
 import { accountOf } from '../../../controllers/accounts.ts'
 import { apiRules } from './api-rules.ts'
 import { invariants } from './catalog.ts'
-import { type Problem, type Rule, unless, View } from './invariant.ts'
+import { type Problem, type Rule, unless, View, termOf } from './invariant.ts'
 import { type Decision, isIrreversible, isIrreversibleCall } from './irreversible.ts'
 import type { Violate } from '../verdict.ts'
 
@@ -87,7 +87,10 @@ export function monitorInvariants(options: MonitorOptions): (write: Write) => vo
     const names = byAuthor.get(author) ?? []
     // A kubelet is exempt: it decides from its own containers, and deletes only pods that are terminating.
     const mustBeCurrent = names.length > 0 && author !== 'kubelet' && isIrreversible(change)
-    const view = mustBeCurrent ? decidedView(change.causes, `${subject} changed for good`) : lagging
+    // A leader's caches catch up when its term begins, so nothing older excuses any of its writes.
+    const view = mustBeCurrent
+      ? decidedView(change.causes, `${subject} changed for good`)
+      : viewSince(termOf(change)?.startRevision ?? 0)
     for (const name of names) judge(name, invariants[name]?.safety ?? [], view)
   })
   return (write) => {
