@@ -45,6 +45,7 @@ import {
 import {
   daemonSetRollouts,
   keepClaims,
+  keepFinishedJob,
   keepJobs,
   keepPod,
   replaceOwner,
@@ -90,7 +91,10 @@ export const clusterWorkloads: readonly Workload[] = [
   },
   { ...withScriptedRollouts(deploymentsWorkload), variants: deploymentVariants },
   { ...withVerbs(statefulSetsWorkload, rolloutVerbs), variants: statefulSetVariants },
-  { ...withVerbs(jobsWorkload, { 'run-once': runOnce }), variants: jobVariants },
+  {
+    ...withVerbs(jobsWorkload, { 'run-once': runOnce, 'keep-finished': keepFinishedJob }),
+    variants: jobVariants,
+  },
   { ...schedulingWorkload, variants: schedulingVariants },
   { ...containersWorkload, variants: containerVariants },
   withHandOvers(ownershipWorkload),

@@ -14,6 +14,7 @@ import { controllerOf } from '../../lib/api/meta/owner.ts'
 import { indexes, strategies, taskOf, withImage } from './applications.ts'
 import { imageOf, replicated, templateOf } from './manifests.ts'
 import { type Verb, verb } from './workload.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
 
 /** Takes a pod out of its ReplicaSet, and scales that to zero. */
 export const keepPod: Verb = verb({ index: indexes }, (user, { index }) =>
@@ -77,6 +78,19 @@ export const scaleBackUp: Verb = verb({}, async (user) => {
 export const runOnce: Verb = verb({}, (user) =>
   user.create(jobs, `once-${user.serial}`, { spec: { template: taskOf('true') } }),
 )
+
+/** Extends the time to live of a finished Job just before it ends. */
+export const keepFinishedJob: Verb = verb({}, async (user) => {
+  const name = `kept-${user.serial}`
+  await user.create(jobs, name, { spec: { template: taskOf('true'), ttlSecondsAfterFinished: 2 } })
+  await user.sleep(1000)
+  const finishedMs = parseTime(
+    user.all(jobs).find(({ metadata }) => metadata.name === name)?.status?.completionTime,
+  )
+  if (finishedMs === undefined) return
+  await user.sleep(Math.max(0, finishedMs + 1950 - user.context.platform.clock.wallMs()))
+  await user.patch(jobs, name, { spec: { ttlSecondsAfterFinished: 3600 } })
+})
 
 export const daemonSetRollouts: Readonly<Record<string, Verb>> = {
   'label-and-select': verb({}, async (user) => {
