@@ -1,6 +1,6 @@
 /**
- * Allocates pod CIDRs to nodes that register without one, such as upstream kubelets. The nodes of a managed
- * cluster set their own.
+ * Allocates pod CIDRs to nodes that register without one, such as upstream kubelets. The nodes of
+ * `skedia up` set their own.
  * Source: Kubernetes pkg/controller/nodeipam (RangeAllocator).
  */
 import { nodes } from '../lib/api/core/node.ts'

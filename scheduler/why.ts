@@ -12,7 +12,7 @@ import { createSchedulerApi } from './scheduler-api.ts'
 import type { SchedulerPlatform } from './scheduler-core.ts'
 
 /**
- * The latest recorded decision, if it matches the pod's current node.
+ * The latest recorded decision, unless the pod has since been bound to another node.
  * @throws ApiError, NetworkError
  */
 export async function findRecordedDecision(

@@ -56,6 +56,7 @@ interface Allocators {
 interface Ledger {
   readonly owner: Owner
   readonly dryRun: boolean
+  /** Gets the ServiceCIDR of each address, which must still admit the Service when its write commits. */
   readonly parents: WriteScope['parents']
   readonly takenAddresses: Claim[]
   readonly takenPorts: Claim[]

@@ -23,8 +23,10 @@ import { envelopeTable, kmsMethods, kmsService } from './kms-messages.ts'
 
 const healthyPollMs = 60_000
 const unhealthyPollMs = 2_000
+/** How long a seed may encrypt after the plugin was last healthy. */
 const seedLifetimeMs = 3 * 60_000
 const seedBytes = 32
+/** The size of HKDF's `info`. */
 const infoBytes = 32
 /** The size of the unwrapped seed cache. The oldest entry is evicted first. */
 const seedsMax = 10_000

@@ -21,11 +21,11 @@ import { rotateLogs } from '../supervisor/log-files.ts'
 import { ensureNodeRoles } from '../supervisor/node-roles.ts'
 import { diskProblems } from './disk-problems.ts'
 
-/** Short, because the wall clock can jump, for example when a laptop wakes. */
+/** The period is short, because certificates can expire suddenly, for example while a laptop sleeps. */
 const checkMs = 5_000
 const addonCheckMs = 30_000
 
-/** Starts with the processes, which may need an unfinished operation to become ready. */
+/** Call this as soon as the processes start. Some become ready only once an interrupted operation is done. */
 export function resumeInBackground(managed: ManagedCluster): void {
   const { supervisor, journal, platform, paths } = managed
   const ownDirectories = () =>
@@ -114,7 +114,7 @@ export function startMaintenance(managed: ManagedCluster): void {
   scheduleBackups(managed)
 }
 
-/** The changes that the cluster's state calls for, and the journal lacks. */
+/** The operations that the cluster's state calls for. A renewal includes any that is in the journal. */
 function dueChanges(managed: ManagedCluster, faults: readonly CertificateFault[]): readonly Entry<Change>[] {
   const pending = managed.journal.entries().map(({ intent }) => intent)
   const name = managed.cluster.membership?.joining
@@ -132,7 +132,7 @@ function dueChanges(managed: ManagedCluster, faults: readonly CertificateFault[]
   return due.map((change) => ({ ...newEntry(change), isCommitted: true }))
 }
 
-/** `status` shows this in place of the processes that a recovery or an upgrade has stopped. */
+/** The warning that `status` shows instead of reporting each process that a recovery or upgrade stops. */
 function interruptionOf({ journal }: ManagedCluster): readonly Problem[] {
   const fixes = [{ command: 'skedia status', why: 'in a few seconds' }]
   return journal.entries().flatMap(({ intent }) =>
@@ -147,7 +147,7 @@ function interruptionOf({ journal }: ManagedCluster): readonly Problem[] {
   )
 }
 
-/** The rotation in which this machine has work left. A worker has none between two stages. */
+/** The key rotation in which this machine has work left. A worker waits until a stage is announced. */
 function unfinishedRotationOf({ platform, dir, cluster }: ManagedCluster): RotationGoal | undefined {
   const [announced, own] = [cluster.registry?.rotation, readRotation(platform.files, dir)]
   if (isWorker(cluster)) return announced && !hasFinished(own, announced) ? announced : undefined

@@ -21,15 +21,16 @@ export function uplinkOf({ bridgeAddress }: ClusterNetwork): string {
 }
 
 /**
- * The address of `host.skedia.internal`. On a single machine it leads to the host's loopback. The bridge of
- * several machines is open to their network, so there the name stands for the bridge's own address.
+ * The address of `host.skedia.internal`. In a cluster on one host, DNAT leads it to the host's loopback. A
+ * cluster of several hosts (`machine` is set) would expose that loopback to the others, so it uses the
+ * address of the bridge.
  */
 export function hostAddressOf({ network, machine }: ClusterFile): string {
   if (network === undefined) return '127.0.0.1'
   return machine ? network.bridgeAddress : `${uplinkOf(network)}.2`
 }
 
-/** The cluster's own ports. They include health endpoints, so `host.skedia.internal` must not reach them. */
+/** The cluster's ports except the API's. Pods must not reach them, because some need no authentication. */
 export function ownPortsOf({ basePort }: Pick<ClusterFile, 'basePort'>): string {
   return `${basePort + 1}-${basePort + portBlockSize - 1}`
 }
@@ -49,7 +50,7 @@ export function hostTableOf(network: ClusterNetwork): string {
   return `skedia_${network.bridge.slice(2, 8)}`
 }
 
-/** The cluster's table, and the table of load balancers, which the process `f1` writes. */
+/** The cluster's table, and the table of load balancers, which the process of published ports writes. */
 export function hostTablesOf(network: ClusterNetwork): readonly string[] {
   return [hostTableOf(network), balancerTableOf(network.balancerCidr)]
 }
@@ -99,7 +100,7 @@ export function nodeLines(network: ClusterNetwork, node: NodeNetworkSpec): reado
     ...apiserverAliasesOf(network.index).map(
       ({ address }) => `route replace ${address} via ${network.bridgeAddress}`,
     ),
-    // Only a Service's ports are translated. Other traffic to a load balancer would loop back to the host.
+    // Reject what goes to a load balancer's address but to no Service port. It would loop back to the host.
     `rule add iif eth0 to ${network.balancerCidr} unreachable`,
     ...others.map((other) => `route replace ${other.podCidr} via ${other.address}`),
     ...ipv6NodeLines(network, node),
@@ -131,8 +132,8 @@ export function removalLines(network: ClusterNetwork, only?: string): readonly s
 }
 
 /**
- * The host's table, which masquerades traffic that leaves the cluster and serves `hostAddressOf`. It also
- * fits TCP segments to each route, because the ICMP messages about a VPN's smaller MTU are often lost.
+ * The host's table, which masquerades traffic that leaves the cluster and has the DNAT of `hostAddressOf`. It
+ * also clamps the MSS of TCP, because the ICMP messages about a VPN's smaller MTU are often lost.
  */
 export function hostRules(
   network: ClusterNetwork,

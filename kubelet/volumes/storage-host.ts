@@ -1,4 +1,6 @@
-/** The host interface for persistent volumes: local-path directories and fsGroup ownership. */
+/**
+ * The host interface for persistent volumes: local-path directories and disks, block devices, and fsGroup.
+ */
 
 export interface DeviceMount {
   readonly path: string
@@ -13,16 +15,16 @@ export interface StorageHost {
   /** Creates a world-writable volume directory if it does not exist, and returns its host path. */
   createVolumeDirectory(name: string): Promise<string>
   /**
-   * Likewise creates a disk, and returns the path of its image. Undefined if this node creates no disks,
-   * or the volume is a directory already.
+   * Creates a volume's loop disk if there is none, and returns the path of its image. Undefined if this node
+   * creates no disks, or the volume is a directory already.
    */
   createVolumeDisk?(name: string, sizeBytes: number): Promise<string | undefined>
   /**
    * Where a volume's files are now, given its path when it was created. Mounts it if it is a disk.
    * @throws LostVolumeError
    */
-  locateVolume(createdAt: string): Promise<string>
-  /** Deletes a volume's directory or disk. Idempotent. @throws Error for any other path */
+  locateVolume(originalPath: string): Promise<string>
+  /** Deletes a volume's directory or disk. Idempotent. @throws Error if the path is not a volume's */
   removeVolume(path: string): Promise<void>
   /**
    * Mounts the file system of a block device as a volume of the pod, and returns its host path. A blank

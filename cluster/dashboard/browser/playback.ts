@@ -1,4 +1,7 @@
-/** Ties the panels to the player: they are live, or show the frame of its current step. */
+/**
+ * Chooses the *frame*, a snapshot of the cluster, that the dashboard's panels show. That is the present one,
+ * or the one at the event (*step*) that the user has selected in the player.
+ */
 import { useMemo, useRef } from 'preact/hooks'
 import { type PlayerState, usePlayer } from '../../../lib/trace/browser/player-state.ts'
 import { isWithin } from '../../../lib/trace/trace.ts'
@@ -18,6 +21,7 @@ export interface Playback {
   seek(line: Omit<StoryLine, 'type'>): void
   /** Seeks to the previous or next line of the history. */
   step(direction: 'back' | 'forward'): void
+  /** Freezes a live view, or makes any other view live. */
   toggle(): void
   goLive(): void
 }

@@ -4,7 +4,7 @@
  *
  * Each exit is processed once: the status is recorded, runc's state and the cgroup are deleted, and the root
  * filesystem is unmounted. The record and the log remain until the container is removed. An exit is reported
- * even if the disk refuses all of that, which is then tried again.
+ * even if those steps fail, and they are then tried again.
  */
 import { pollingClock } from '../../../lib/platform/clock.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
@@ -158,11 +158,11 @@ export class ContainerTracker {
     const stored = this.find(id)
     if (inFlight !== undefined || stored === undefined || stored.end !== undefined) return inFlight
     const { process, startedAtMs } = stored
-    // A container that has started, but has no pid, lost it in a power cut.
+    // Skip a container that has yet to start. If a started one has no pid, a power cut has ended it.
     if (process === undefined && startedAtMs === undefined) return
     if (process !== undefined && !files.exists(this.exitFile(id))) {
       if (processes.find(process.pid)?.startTicks === process.pidStartTicks) return
-      // The shim has yet to report the exit. One started by an earlier release can miss SIGCHLD.
+      // The shim has yet to report the exit. The shim of an earlier version of Skedia can miss SIGCHLD.
       if (isShimAlive(processes, process)) return signalShim(processes, process, 'SIGCHLD')
     }
     await this.#processExit(stored)
@@ -173,12 +173,12 @@ export class ContainerTracker {
     const { cgroups, files } = this.#options
     const stored = this.find(id)
     if (stored?.process === undefined) await killShim(this.#options, this.directory(id))
-    // The record is written first. Without one, a runc container with this name is somebody else's.
+    // A record is written before `runc create`. Without one, a runc container with this id is not ours.
     if (stored !== undefined && (stored.end === undefined || this.#unreleased.has(id)))
       await runc(this.#options, stored.record.handler, ['delete', '--force', id])
     await this.#exitsInFlight.get(id)
     await this.#removeRootfs(id)
-    // The container decides the size of its termination message.
+    // The container can have made its termination message huge, so removing it must not block.
     await removeLargeTree(this.#options, this.directory(id), 'termination')
     if (stored !== undefined) cgroups.remove(stored.record.cgroupsPath)
     for (const path of [this.exitFile(id), `${this.exitFile(id)}.new`]) files.remove(path)
@@ -191,7 +191,8 @@ export class ContainerTracker {
   async #removeRootfs(id: string): Promise<void> {
     const directory = this.directory(id)
     await unmountUnder(this.#options, directory)
-    // `open` takes `upper` as the sign of an unfinished release, so it goes last.
+    // Remove overlayfs's `work/work` first. `upper` goes last, because `open` repeats the cleanup if it
+    // exists.
     for (const names of [['work', 'work'], ['work'], ['volumes'], ['upper']])
       await removeLargeTree(this.#options, directory, ...names)
   }

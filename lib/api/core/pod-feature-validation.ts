@@ -67,7 +67,7 @@ export function podFeatureProblems(spec: PodSpec, field: string, features: Featu
       checkEach(`${field}.volumes`, spec.volumes, (at, { image }) =>
         checkEnum(`${at}.image.pullPolicy`, image?.pullPolicy, ['Always', 'IfNotPresent', 'Never']),
       ),
-    // Skedia 0.3.0 had these fields without these rules.
+    // A lenient cluster of Kubernetes 1.33 skips these rules, because Skedia 0.3.0 lacked them.
     !(features.isLenient && minor < 34) &&
       collect(
         gates.PodLevelResources && podResourceProblems(spec, field),
@@ -76,7 +76,7 @@ export function podFeatureProblems(spec: PodSpec, field: string, features: Featu
   )
 }
 
-/** A template may leave the reference of an image volume to a mutating webhook. */
+/** Only a Pod needs the reference of an image volume. A template may leave it to a mutating webhook. */
 export function imageVolumeProblems(spec: PodSpec | undefined, { gates }: Features): Problems {
   if (!gates.ImageVolume) return []
   return checkEach('spec.volumes', spec?.volumes, (at, { image }) =>

@@ -49,6 +49,7 @@ export function createSimCrypto({
         expected.length === signature.length && expected.every((byte, index) => byte === signature[index])
       )
     },
+    // A key that does not match its certificate is not simulated.
     isKeyOf: () => true,
     publicKeyOf: (pem) => simKeyIn(pem).replace(/^private /, 'public '),
     publicKeyOfJwk: (jwk) => `public ${String(jwk['kid'])}`,

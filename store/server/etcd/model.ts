@@ -7,15 +7,16 @@ import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
 import type { Read } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { EtcdRefusal, invalidSortOption, keyNotFound } from './errors.ts'
 
-const never = Number.MAX_SAFE_INTEGER
+const numberMax = Number.MAX_SAFE_INTEGER
 
 /** Clamps a revision or limit to [0, 2^53), where 0 means unset. */
 export function countOf(value: number): number {
-  return value > 0 ? Math.min(value, never) : 0
+  return value > 0 ? Math.min(value, numberMax) : 0
 }
 
 /**
- * An unpaginated range, alone or in a transaction. Built with a fixed shape because it is on the hot path.
+ * A range that the store answers in one piece, alone or in a transaction. Built with a fixed shape because it
+ * is on the hot path.
  */
 type WholeRange = Operation & { readonly type: 'range'; readonly isWhole: true }
 
@@ -83,6 +84,7 @@ function toOperation(operation: kv.ReadRequestOp): Operation {
   if (requestPut) return toPut(requestPut)
   if (requestDeleteRange) return toDelete(requestDeleteRange)
   if (requestTxn) return { type: 'txn', request: toTxn(requestTxn) }
+  // etcd refuses an empty operation with this error.
   throw new EtcdRefusal(keyNotFound)
 }
 
@@ -113,7 +115,7 @@ type NumberCompare = Compare & { readonly target: 'mod' | 'create' | 'version' }
 /** Stored numbers are never negative, so a compare with a negative value is always true or always false. */
 function numberCompare(compare: NumberCompare): Compare {
   const { value, operator } = compare
-  if (value >= 0 && value <= never) return compare
-  if (value > never) return { ...compare, value: never }
-  return { ...compare, operator: operator === '>' || operator === '!=' ? '!=' : '=', value: never }
+  if (value >= 0 && value <= numberMax) return compare
+  if (value > numberMax) return { ...compare, value: numberMax }
+  return { ...compare, operator: operator === '>' || operator === '!=' ? '!=' : '=', value: numberMax }
 }
