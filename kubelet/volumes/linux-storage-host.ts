@@ -83,26 +83,26 @@ export class LinuxStorageHost implements StorageHost {
     return disk.image
   }
 
-  async locateVolume(createdAt: string): Promise<string> {
-    const { node, name } = placeOf(createdAt)
+  async locateVolume(originalPath: string): Promise<string> {
+    const { node, name } = placeOf(originalPath)
     // The nodes of a machine can share a volume. Their directories are siblings.
     const sibling = `${this.#rootDir.slice(0, this.#rootDir.lastIndexOf('/'))}/${node}`
     const root = [this.#rootDir, sibling].find((one) => this.#files.exists(`${one}/volumes/${name}`))
     const path = `${root ?? this.#rootDir}/volumes/${name}`
     const hasOtherCopy =
-      this.#files.exists(createdAt) &&
-      canonicalPath(this.#files, createdAt) !== canonicalPath(this.#files, path)
+      this.#files.exists(originalPath) &&
+      canonicalPath(this.#files, originalPath) !== canonicalPath(this.#files, path)
     if (root === undefined)
       throw new LostVolumeError(
-        `${path} does not exist${hasOtherCopy ? `; copy it from ${createdAt}, where it was created` : ''}`,
+        `${path} does not exist${hasOtherCopy ? `; copy it from ${originalPath}, where it was created` : ''}`,
       )
     if (this.#files.stat(path)?.type === 'file') return this.#mountDisk(this.#diskOf(name, root))
     // Releases before 0.6.0 kept using the old place after a move, so the copy here may be out of date.
     const flag = `${root}/unchecked-volumes/${name}`
     if (!this.#files.exists(flag)) return path
-    if (hasOtherCopy && (await this.#run('find', [createdAt, '-newercc', path, '-print', '-quit'])).stdout)
+    if (hasOtherCopy && (await this.#run('find', [originalPath, '-newercc', path, '-print', '-quit'])).stdout)
       throw new LostVolumeError(
-        `${createdAt} has changed since it was copied to ${path}; stop the pod, and either move it there or rename it to keep the copy`,
+        `${originalPath} has changed since it was copied to ${path}; stop the pod, and either move it there or rename it to keep the copy`,
       )
     this.#files.remove(flag)
     return path
