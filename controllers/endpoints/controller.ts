@@ -77,7 +77,7 @@ async function reconcileSlices(context: ControllerContext, service: Service): Pr
     nodes: () => context.read(nodes).only(capacityOf).list(),
   }
   const planned = planSlices(observed)
-  if (!mayApply(context, planned)) return
+  if (!mayApply(context, planned, observed.slices)) return
   const time = nextTriggerTime(context, service, observed.pods)
   const dated = (slices: SlicePlan['create']) => slices.map((slice) => withTriggerTime(slice, time))
   const plan = { ...planned, create: dated(planned.create), update: dated(planned.update) }

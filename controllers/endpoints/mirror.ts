@@ -31,10 +31,11 @@ export const endpointSliceMirroringController: Controller = {
 
 async function reconcile(context: ControllerContext, key: string): Promise<void> {
   const { namespace, name } = splitKey(key)
+  const slices = context.read(endpointSlices).byIndex(mirrorIndex, key)
   const plan = planMirror({
     endpoints: context.read(endpoints).get(namespace, name),
     service: context.read(services).get(namespace, name),
-    slices: context.read(endpointSlices).byIndex(mirrorIndex, key),
+    slices,
   })
-  if (mayApply(context, plan)) await applySlicePlan(context, plan)
+  if (mayApply(context, plan, slices)) await applySlicePlan(context, plan)
 }

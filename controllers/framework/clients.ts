@@ -35,7 +35,8 @@ export interface ReversibleWrites {
   reportStatus<T extends Reported>(resource: Resource<T>, object: NoInfer<T>): Promise<void>
   /**
    * Updates the object if it has a resourceVersion, and otherwise creates it. It is no error if someone else
-   * has just created or deleted it, because that change queues the key again. @throws ApiError, NetworkError
+   * has just created or deleted it, because that change queues the key again. Call `confirm` first if the
+   * update removes an owner or a finalizer. @throws ApiError, NetworkError
    */
   publish<T extends Published>(resource: Resource<T>, object: NoInfer<T>): Promise<void>
 }
