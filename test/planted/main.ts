@@ -12,7 +12,7 @@ import type { Bug } from '../../harness/sim/search/patch.ts'
 const usage = `usage: npm run planted -- [--seconds S] [--base N] [--jobs J] [--quick] [--write] [PATTERN…]
 
   PATTERN    only the bugs whose name or file contains it
-  --seconds  CPU time for each bug (default 60)
+  --seconds  CPU time for each bug (default 300)
   --base     the first seed (default 1)
   --jobs     bugs to test in parallel (default 2)
   --quick    skip shrinking, which takes longer than detection
@@ -35,7 +35,7 @@ function parseOptions(): Options {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      seconds: { type: 'string', default: '60' },
+      seconds: { type: 'string', default: '300' },
       base: { type: 'string', default: '1' },
       jobs: { type: 'string', default: '2' },
       quick: { type: 'boolean', default: false },

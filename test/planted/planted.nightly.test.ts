@@ -7,7 +7,6 @@ t.setTimeout(7_000_000)
 
 for (const bug of bugs) {
   t.test(`the simulation notices that ${bug.name.replaceAll('-', ' ')}`, { timeout: 900_000 }, async (t) => {
-    // Any code change alters what each seed does, so allow several times the usual budget.
     const found = await hunt(bug, { seconds: 300, shrinks: false })
     t.ok(found.caught, `${found.seeds} seeds in ${found.seconds} s`)
   })

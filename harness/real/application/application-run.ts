@@ -8,6 +8,7 @@ import { type ClusterInternals, clusterInternals } from '../../../cluster/librar
 import { fieldOf } from '../../../lib/api/meta/json.ts'
 import type { Pod } from '../../../lib/api/types.ts'
 import { completed, type Schedule, type WrittenSchedule } from '../../../lib/faults/fault.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import { withAnySignal } from '../../../lib/platform/async/signals.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
@@ -34,7 +35,7 @@ import {
 } from './client-results.ts'
 import { Evidence } from './evidence.ts'
 import { FaultLog } from './fault-log.ts'
-import { placeOf, PodObserver, podTarget } from './pod-observer.ts'
+import { placeOf, PodObserver, podTarget, UnreadyPods } from './pod-observer.ts'
 import type { RecordedCluster, Recorder, RecorderOptions } from './recorder.ts'
 import { ReplicaVolumes } from './replica-volumes.ts'
 
@@ -206,7 +207,9 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   async untilRecovered<T>(wait: () => Promise<T>): Promise<T> {
     this.#notes.failure = undefined
     return this.#observed(() => this.#excusingBackOffs(wait)).catch((error: unknown) => {
-      const message = [...(this.#pods?.unready() ?? []), errorText(error)].join('\n')
+      const unready = this.#pods?.unready() ?? []
+      const isRepeated = unready.length > 0 && Object(error).cause instanceof UnreadyPods
+      const message = [...unready, isRepeated ? messageOf(error).split('\n')[0] : errorText(error)].join('\n')
       // A TypeError or the like is the client's mistake, except in `Application.test`. That has seen its
       // client work, so a later such error comes from an unexpected response.
       const isTypo = this.#testedPods === undefined && isProgramError(Object(error).cause ?? error)

@@ -302,13 +302,17 @@ export function placeOf({ metadata, spec }: Pod): PlacedPod {
   }
 }
 
+/** Its message describes each pod that is not ready, as `PodObserver.unready` does. */
+export class UnreadyPods extends Error {}
+
 export function stateOf(pod: Pod): PodState {
   const containers = containersOf(pod)
   const reasons = containers.flatMap(({ name, state, lastState, ready }) => {
     const end = state?.terminated ?? lastState?.terminated
     return [
       end && !(ready && state?.terminated) && `${name} last exited with code ${end.exitCode} (${end.reason})`,
-      state?.waiting?.message,
+      // The message of a back-off only adds the pod's uid to its status.
+      state?.waiting?.reason !== 'CrashLoopBackOff' && state?.waiting?.message,
       state?.running && !ready && `${name} runs, but has not passed its probes`,
     ]
   })

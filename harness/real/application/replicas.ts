@@ -14,7 +14,7 @@ import { parseTarget } from '../../../lib/faults/active/fault-target.ts'
 import { Semaphore } from '../../../lib/platform/async/semaphore.ts'
 import { describePod } from '../../../lib/trace/pod-sentences.ts'
 import { byName } from '../../../lib/trace/wording.ts'
-import { podNameLabel, podTarget, replicaKey, stateOf } from './pod-observer.ts'
+import { podNameLabel, podTarget, replicaKey, stateOf, UnreadyPods } from './pod-observer.ts'
 import { until, untilClientWorks } from './waiting.ts'
 
 export interface DeployOptions {
@@ -271,7 +271,7 @@ async function requireReady(
   if (found.length === 0) throw new Error(`no pod in the namespace ${namespace} matches ${selector}`)
   const unready = found.filter((pod) => !isPodReady(pod))
   if (unready.length > 0)
-    throw new Error(
+    throw new UnreadyPods(
       unready.map((pod) => `${podTarget(pod.metadata)} is ${describePod(stateOf(pod))}`).join('; '),
     )
   const owners = [
