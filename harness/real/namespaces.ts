@@ -17,25 +17,18 @@ export class Namespaces {
   /** Names both the bridge's namespace and the host's link. */
   readonly #name: string
   readonly #made: string[] = []
-  #subnet = ''
+  readonly #subnet: string
   #cuts = 0
 
-  constructor(processes: Platform['processes'], members: readonly string[]) {
+  constructor(processes: Platform['processes'], members: readonly string[], subnet: string) {
     this.#processes = processes
     this.#members = members
+    this.#subnet = subnet
     this.#name = `skcheck${processes.pid}`
   }
 
   /** Call `remove` afterwards, even if the creation fails. @throws ProcessError */
   async create(): Promise<void> {
-    const routes = await this.#run(['ip', '-4', 'route'])
-    const subnets = Array.from(
-      { length: 256 },
-      (_, index) => `198.18.${(this.#processes.pid + index) % 256}.`,
-    )
-    const subnet = subnets.find((each) => !routes.includes(each))
-    if (subnet === undefined) throw new Error('every subnet of 198.18.0.0/16 has a route already')
-    this.#subnet = subnet
     const hub = this.#name
     for (const namespace of [hub, ...this.#members.map((member) => this.#namespaceOf(member))]) {
       await this.#run(['ip', 'netns', 'add', namespace])
@@ -47,7 +40,7 @@ export class Namespaces {
       [],
       [
         `link add ${hub} type veth peer name host netns ${hub}`,
-        `addr add ${subnet}254/24 dev ${hub}`,
+        `addr add ${this.#subnet}254/24 dev ${hub}`,
         `link set ${hub} up`,
         ...this.#members.map(
           (member) =>
@@ -113,6 +106,15 @@ export class Namespaces {
   async #run([command = '', ...args]: readonly string[], input = ''): Promise<string> {
     return (await this.#processes.run({ command, args, input, timeoutMs })).stdout
   }
+}
+
+/** The prefix of a /24 to which the host has no route, such as `198.18.7.`. @throws ProcessError */
+export async function findFreeSubnet(processes: Platform['processes']): Promise<string> {
+  const { stdout: routes } = await processes.run({ command: 'ip', args: ['-4', 'route'], timeoutMs })
+  const subnets = Array.from({ length: 256 }, (_, index) => `198.18.${(processes.pid + index) % 256}.`)
+  const subnet = subnets.find((each) => !routes.includes(each))
+  if (subnet === undefined) throw new Error('every subnet of 198.18.0.0/16 has a route already')
+  return subnet
 }
 
 function enter(namespace: string): readonly string[] {

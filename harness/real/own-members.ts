@@ -20,7 +20,7 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../store/client/index.ts'
 import { StoreCluster } from './store-cluster.ts'
 import { FakeTime, findFakeTime } from './fake-time.ts'
-import { Namespaces } from './namespaces.ts'
+import { findFreeSubnet, Namespaces } from './namespaces.ts'
 import { diskFamilies, type FaultFamily } from './families.ts'
 import { logLimits, type Subject } from './subject.ts'
 import type { Undo } from '../../lib/faults/target.ts'
@@ -67,7 +67,8 @@ const statuses: Partial<Record<Action, string>> = {
  * @throws ProcessError, FilesError
  */
 export async function startOwnMembers(platform: Platform, options: OwnMembersOptions): Promise<Subject> {
-  const members = new OwnMembers(platform, options)
+  const subnet = options.hasNamespaces ? await findFreeSubnet(platform.processes) : undefined
+  const members = new OwnMembers(platform, options, subnet)
   try {
     await members.start()
     return members
@@ -96,7 +97,7 @@ class OwnMembers implements Subject {
   readonly #diskFullCounts = new Map<string, number>()
   readonly #faults: MemberFaults
 
-  constructor(platform: Platform, options: OwnMembersOptions) {
+  constructor(platform: Platform, options: OwnMembersOptions, subnet: string | undefined) {
     const { program, count, basePort, hasNamespaces, shell } = options
     const secret = (bytes: number): string => toHex(platform.crypto.randomBytes(bytes))
     this.members = Array.from({ length: count }, (_, index) => `m${index + 1}`)
@@ -113,7 +114,8 @@ class OwnMembers implements Subject {
       program === 'skedia' && !(options.families.includes('clock') && findFakeTime(platform.files))
     this.electionsDir = isRecorded ? `${this.#dir}/elections` : undefined
     this.#recorder = isRecorded ? createFileRecorder(`${this.electionsDir}/check.jsonl`) : undefined
-    this.#namespaces = hasNamespaces ? new Namespaces(platform.processes, this.members) : undefined
+    this.#namespaces =
+      subnet === undefined ? undefined : new Namespaces(platform.processes, this.members, subnet)
     this.#store = new StoreCluster({
       program,
       dir: this.#dir,
