@@ -44,7 +44,12 @@ t.test(
       planFaults(defaults).sequences,
       sequences.filter(({ needs }) => !needs.includes('power-cut')),
     )
-    t.equal(planFaults(defaults).rest.length, 4)
+    t.equal(planFaults(defaults).rest.length, 5)
+    t.same(
+      planFaults(defaults).firstRound.map(({ kind }) => kind),
+      ['pause', 'clock-jump', 'slow-disk'],
+      'the first round does not repeat the sequences',
+    )
     t.same(planFaults({ ...defaults, families: ['kill'] }).sequences, [])
     t.same(planFaults({ ...defaults, members: ['m1', 'm2'] }).sequences, [])
   },

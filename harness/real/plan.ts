@@ -1,7 +1,7 @@
 /**
  * Plans the faults of a check on real processes, in three phases. In the first round each family hits the
- * leader without overlap. As many of `sequences.ts` follow as fit. Random faults fill the rest of the time;
- * they have any target and may overlap.
+ * leader without overlap, unless a sequence will do the same. As many of `sequences.ts` follow as fit. Random
+ * faults fill the rest of the time; they have any target and may overlap.
  */
 import fc from 'fast-check'
 import { singleFaults } from '../../lib/faults/arbitraries.ts'
@@ -46,6 +46,8 @@ const briefMs: Partial<Record<FaultFamily, number>> = {
   delay: 300,
   'slow-disk': 300,
 }
+/** The first round leaves these families to the sequences that need them. */
+const leftToSequences: readonly FaultFamily[] = ['kill', 'partition', 'delay']
 const overlappingMs = 3_500
 /** The usual duration of a sequence on an idle machine. */
 const sequenceMs = 2_050
@@ -72,14 +74,19 @@ export function planFaults(options: {
   // To leave time for the sequences, each fault of the first round begins as soon as the store has recovered.
   const isHurried = sequences.length > 0
   const durationOf = (family: FaultFamily): number => (isHurried && briefMs[family]) || shortMs
+  const uncovered = families.filter(
+    (family) => !(leftToSequences.includes(family) && sequences.some(({ needs }) => needs.includes(family))),
+  )
+  // A check begins with a single fault, because a violation is easiest to understand after one.
+  const firstFamilies = uncovered.length > 0 ? uncovered : families
   const startOf = (slot: number): number =>
-    families
+    firstFamilies
       .slice(0, slot)
       .reduce((sum, one) => sum + (isHurried ? durationOf(one) : slotMs), isHurried ? warmUpMs / 2 : warmUpMs)
-  const restMs = timeMs - startOf(families.length) - sequences.length * sequenceMs
+  const restMs = timeMs - startOf(firstFamilies.length) - sequences.length * sequenceMs
   const faultAt = (atMs: number, kinds: readonly FaultKind[]) =>
     singleFaults({ members, kinds, startMs: atMs, endMs: atMs + 1 })
-  const first = families.slice(0, Math.floor((timeMs - warmUpMs) / slotMs)).map((family, slot) =>
+  const first = firstFamilies.slice(0, Math.floor((timeMs - warmUpMs) / slotMs)).map((family, slot) =>
     faultAt(startOf(slot), [kindsOf[family][0]]).map((fault) => ({
       ...fault,
       // The clock jumps beyond the end of every lease, and jumps back when the fault ends.
