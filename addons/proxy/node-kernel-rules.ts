@@ -6,6 +6,7 @@ import type { FlowFilter, KernelRules, UdpFlow } from './kernel-rules.ts'
 import { halvesOf } from './nft-script.ts'
 
 const timeoutMs = 30_000
+const deletionAttemptsMax = 30
 const bridgeSysctls = {
   IPv4: '/proc/sys/net/bridge/bridge-nf-call-iptables',
   IPv6: '/proc/sys/net/bridge/bridge-nf-call-ip6tables',
@@ -85,8 +86,14 @@ export function createKernelRules(processes: Processes, options: KernelOptions =
         if (!(await turnOn(path))) throw new Error(`IPVS needs ${path} to be 1, and it cannot be set`)
     },
     async deleteFlow(flow, family = 'IPv4') {
-      // Ignore the exit code, because conntrack exits with 1 when there was nothing to delete.
-      await run('conntrack', [...conntrackArgs(flow), '-f', family.toLowerCase()], undefined, true)
+      // conntrack gives up if an entry expires just before its deletion, and leaves all later entries. It
+      // also exits with 1 when there was nothing to delete, so only its summary shows that it has finished.
+      const args = [...conntrackArgs(flow), '-f', family.toLowerCase()]
+      for (let attempt = 1; ; attempt += 1) {
+        const { stderr } = await run('conntrack', args, undefined, true)
+        if (stderr.includes('flow entries have been deleted')) return
+        if (attempt === deletionAttemptsMax) throw new Error(`conntrack did not finish: ${stderr.trim()}`)
+      }
     },
     async extendTimeouts() {
       for (const [state, seconds] of Object.entries(tcpTimeoutSeconds)) {

@@ -266,6 +266,25 @@ void t.test('only the UDP conntrack entries of a removed endpoint are deleted', 
   ])
 })
 
+void t.test('UDP conntrack entries are all deleted, although others expire meanwhile', async (t) => {
+  const backend = nftablesBackend(kernel, digest)
+  const timeout = '/proc/sys/net/netfilter/nf_conntrack_udp_timeout'
+  t.teardown(() => node.sh('node', `echo 30 > ${timeout}`).then(() => backend.cleanup()))
+  const udp = { protocol: 'UDP', port: 53 } as const
+  await applyTo(backend, [serviceOf({ name: 'dns', ...udp })], [sliceOf('dns', [{ ip: node.podIp(1) }], udp)])
+  await node.sh('node', `echo 1 > ${timeout}`)
+  // The first flows are expiring by the time that the last ones begin.
+  const sendDatagrams = `for (1..3000) {
+    IO::Socket::INET->new(PeerAddr => "${clusterIp}:53", Proto => "udp")->send("x");
+    select(undef, undef, undef, 0.0003) }`
+  for (let round = 0; round < 5; round += 1) {
+    await node.sh('client', `perl -MIO::Socket::INET -e '${sendDatagrams}'`)
+    await kernel.deleteFlow({ actual: { ip: node.podIp(1), port: 53 } }, 'IPv4')
+    const left = (await kernel.listFlows('IPv4')).filter(({ actual }) => actual.ip === node.podIp(1))
+    t.same(left, [])
+  }
+})
+
 void t.test('a rootless proxy applies more rules than fit in one netlink message', async (t) => {
   const processes = createNodeProcesses()
   const holder = await processes.spawn({
