@@ -1,13 +1,9 @@
 import t from 'tap'
 import { replicaSets } from '../../lib/api/apps/replica-set.ts'
-import { pods } from '../../lib/api/core/pod.ts'
-import { trusted } from '../../lib/api/meta/json.ts'
 import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
-import { notFound } from '../../lib/api/meta/status.ts'
 import type { ReplicaSet } from '../../lib/api/persisted.ts'
 import { podOf } from '../testing/objects.ts'
-import { adoptAndRelease, planAdoption } from './adoption.ts'
-import type { ControllerContext } from './controller.ts'
+import { planAdoption } from './adoption.ts'
 
 const owner: ReplicaSet = {
   apiVersion: 'apps/v1',
@@ -43,24 +39,4 @@ t.test('an owner that is being deleted neither adopts nor releases', (t) => {
   const claims = planAdoption(leaving, selector, candidates)
   t.same([names(claims.owned), names(claims.adopt), names(claims.release)], [['mine'], [], []])
   t.end()
-})
-
-t.test('an orphan that is newer than the barrier is adopted only if its owner still lives', async (t) => {
-  const adoptedWith = async (live: ReplicaSet | undefined) => {
-    const patched: string[] = []
-    const get = async () => live ?? Promise.reject(notFound(replicaSets, 'web'))
-    const client = { resource: () => ({ get, patch: async (name: string) => patched.push(name) }) }
-    const byIndex = (_index: string, value: string) =>
-      value === 'default' ? [podOf({ name: 'orphan', labels })] : []
-    const context: ControllerContext = trusted({
-      client,
-      read: () => ({ byIndex }),
-      confirm: () => ({ client }),
-    })
-    await adoptAndRelease(context, { owner, ownerResource: replicaSets, resource: pods, selector })
-    return patched
-  }
-  const leaving = { ...owner, metadata: { ...owner.metadata, deletionTimestamp: '2026-01-01T00:00:00Z' } }
-  t.same(await adoptedWith(owner), ['orphan'])
-  for (const live of [undefined, other, leaving]) t.same(await adoptedWith(live), [])
 })

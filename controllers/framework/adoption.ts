@@ -3,6 +3,8 @@
  * match.
  *
  * `planAdoption` is pure, and `adoptAndRelease` applies it. Each patch names the version that was judged.
+ * Unlike Kubernetes (issue 42639), it need not read the owner again: a confirmed reconcile cannot see a pod
+ * that was orphaned by a deletion without seeing that deletion too.
  * Source: Kubernetes pkg/controller/controller_ref_manager.go.
  */
 import type { Resource } from '../../lib/api/kind.ts'
@@ -13,7 +15,6 @@ import type { Persisted } from '../../lib/api/persisted.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { ControllerContext, WatchedCache } from './controller.ts'
-import { ignoreNotFound } from './errors.ts'
 import type { CacheView } from './reads.ts'
 
 /** Index of objects by the uid of their controller. */
@@ -89,7 +90,7 @@ export interface AdoptionOptions<O extends ApiObject, T extends ApiObject> {
 
 /**
  * Returns the owned objects, sorted by name. Returns undefined if the reconcile must end, because it is not
- * confirmed, has changed an owner, or finds its own object deleted. Each such change queues the key again.
+ * confirmed or has changed an owner. Each such change queues the key again.
  * @throws ApiError, NetworkError
  */
 export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
@@ -108,7 +109,6 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
     const metadata = { uid, resourceVersion, ...fields }
     if (await unlessInvalid(objects.patch(name, { metadata }, { type: 'strategic' }))) hasChanged = true
   }
-  if (plan.adopt.length > 0 && !(await canAdopt(context, options))) return undefined
   for (const orphan of plan.adopt) {
     sometimes('controllers: an orphan is adopted')
     await patch(orphan, {
@@ -121,21 +121,6 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
     await patch(object, { ownerReferences: [{ $patch: 'delete', uid: owner.metadata.uid }] })
   }
   return hasChanged ? undefined : owned
-}
-
-/**
- * Reads the owner again, because the cached orphan can be newer than `confirm`, and be an orphan because this
- * very owner has been deleted since. The garbage collector would delete it after an adoption (Kubernetes
- * issue 42639).
- */
-async function canAdopt<O extends ApiObject, T extends ApiObject>(
-  { client }: ControllerContext,
-  { owner: { metadata }, ownerResource }: AdoptionOptions<O, T>,
-): Promise<boolean> {
-  const live = await ignoreNotFound(client.resource(ownerResource, metadata.namespace).get(metadata.name))
-  const isLive = live?.metadata.uid === metadata.uid && live.metadata.deletionTimestamp === undefined
-  sometimes('adoption: the owner was deleted after the barrier', !isLive)
-  return isLive
 }
 
 /** Orders objects by name, then uid. */

@@ -66,6 +66,62 @@ t.test('an object is not deleted for an absence that only a stale cache shows', 
   t.same(bookmarks.sort(), ['configmaps', 'secrets'], 'only the caches that were read catch up')
 })
 
+/** Runs `meanwhile` when the Secrets have caught up, and their watch has then fallen silent. */
+async function changeDuringBarrier(meanwhile: (api: TestWorld['api']) => void) {
+  const seen: string[] = []
+  const { world, api } = await setUp((setup) => {
+    setup.watch(secrets)
+    setup.watch(configMaps).addIndex('names', ({ data }) => Object.keys(data ?? {}))
+    setup.reconcileEach(nodes, {
+      name: 'nodes',
+      reconcile: async (context) => {
+        const [maps, stored] = [context.read(configMaps), context.read(secrets).list()]
+        if (!context.confirm()) return
+        const found = [
+          maps.get('default', 'a') ?? [],
+          maps.list('default'),
+          maps.byIndex('names', 'x'),
+          stored,
+        ]
+        seen.push(
+          found
+            .map((some) =>
+              [some]
+                .flat()
+                .map(({ metadata }) => metadata.name)
+                .join(''),
+            )
+            .join(),
+        )
+      },
+    })
+  })
+  api.set(configMaps, mapOf('a'))
+  await world.run(10)
+  api.silenceWatches(configMaps)
+  api.set(nodes, { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' } })
+  await world.run(100)
+  api.silenceWatches(secrets)
+  meanwhile(api)
+  await world.run(20_000)
+  return seen
+}
+
+for (const isListed of [false, true])
+  t.test(
+    `a confirmed reconcile sees all caches at one revision${isListed ? ', after a list too' : ''}`,
+    async (t) => {
+      const seen = await changeDuringBarrier((api) => {
+        api.set(secrets, secretOf('x'))
+        api.set(configMaps, { ...mapOf('b'), data: { x: '' } })
+        api.remove(configMaps, 'default', 'a')
+        if (isListed) api.compact()
+      })
+      const [before, after] = ['a,a,,', ',b,b,x']
+      t.same([...new Set(seen)], isListed ? [after] : [before, after])
+    },
+  )
+
 t.test('a reconcile that changes nothing asks for nothing, and is woken by what it read', async (t) => {
   const { world, api, bookmarks } = await setUp(collectMaps)
   api.set(secrets, secretOf('a'))

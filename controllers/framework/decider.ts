@@ -4,13 +4,13 @@
  *
  *   reconcile ── calls `confirm`, and returns ──► the caches that it read catch up ──► reconcile again
  *
- * The second run finds those caches confirmed. If it reads a further one before it calls `confirm`, a third
- * follows. A reconcile that has nothing irreversible to do runs once, and sends no request for this.
+ * The second run reads a snapshot of those caches. If it reads a further one before it calls `confirm`, a
+ * third follows. A reconcile that has nothing irreversible to do runs once, and sends no request for this.
  */
 import type { Resource } from '../../lib/api/kind.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
-import type { ApiClient, ApiObject, InformerScope, SharedInformer } from '../../lib/client/index.ts'
+import type { ApiClient, ApiObject, InformerScope } from '../../lib/client/index.ts'
 import { assert } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { beginDecision } from '../../lib/platform/instrumentation/decisions.ts'
@@ -21,12 +21,8 @@ import type {
   ControllerEnvironment,
   ReconcileResult,
 } from './controller.ts'
-import type { CacheReaders, Reader } from './reads.ts'
-
-export interface TrackedCache<T extends ApiObject> {
-  readonly informer: SharedInformer<T>
-  readonly readers: CacheReaders<T>
-}
+import type { Reader } from './reads.ts'
+import { Snapshot, type TrackedCache } from './snapshot.ts'
 
 /** What all workers of one controller share. */
 export interface DeciderOptions {
@@ -44,8 +40,6 @@ export interface KeyState {
   readonly memory: Map<() => unknown, unknown>
 }
 
-type Confirmable = Pick<SharedInformer<unknown>, 'current'>
-
 /**
  * A reconcile that has created an object runs again after this long. If the object is deleted while the watch
  * is broken, the informer's new list shows neither change, so nothing else would wake its creator.
@@ -55,9 +49,9 @@ const afterCreateMs = 30_000
 export class Decider {
   readonly #signal: AbortSignal
   readonly #context: ControllerContext
-  readonly #confirmed = new Set<Confirmable>()
-  /** The caches that the current run has read, and that have not caught up, with their resources. */
-  readonly #unconfirmed = new Map<Confirmable, string>()
+  readonly #snapshot = new Snapshot()
+  /** The caches that the current run has read outside the snapshot, with their resources. */
+  readonly #unconfirmed = new Map<TrackedCache<ApiObject>, string>()
   #state: KeyState = { reader: undefined, memory: new Map() }
   #wantsConfirmation = false
   #hasCreated = false
@@ -72,9 +66,10 @@ export class Decider {
       signal,
       client: readClient(api, signal),
       read: (resource, scope) => {
-        const { informer, readers } = cacheOf(resource, scope)
-        if (!this.#confirmed.has(informer)) this.#unconfirmed.set(informer, resource.resource)
-        return readers.viewFor(this.#state.reader)
+        const cache = cacheOf(resource, scope)
+        const undone = this.#snapshot.undoneIn(cache)
+        if (!undone) this.#unconfirmed.set(trusted(cache), resource.resource)
+        return cache.readers.viewFor(this.#state.reader, undone)
       },
       confirm: () => {
         if (this.#unconfirmed.size === 0) return confirmed
@@ -106,18 +101,19 @@ export class Decider {
   ): Promise<ReconcileResult> {
     beginDecision(this.#signal)
     this.#state = state
-    this.#confirmed.clear()
     this.#hasCreated = false
-    for (;;) {
-      state.reader?.clear()
-      this.#unconfirmed.clear()
-      this.#wantsConfirmation = false
-      const result = (await reconcile(this.#context)) ?? {}
-      if (!this.#wantsConfirmation) return this.#withRecheck(result)
-      sometimes('controllers: a confirmed plan reads a further cache', this.#confirmed.size > 0)
-      const caches = [...this.#unconfirmed.keys()]
-      await Promise.all(caches.map((cache) => cache.current(this.#signal)))
-      for (const cache of caches) this.#confirmed.add(cache)
+    try {
+      for (let run = 1; ; run += 1) {
+        state.reader?.clear()
+        this.#unconfirmed.clear()
+        this.#wantsConfirmation = false
+        const result = (await reconcile(this.#context)) ?? {}
+        if (!this.#wantsConfirmation) return this.#withRecheck(result)
+        sometimes('controllers: a confirmed plan reads a further cache', run > 1)
+        await this.#snapshot.take(this.#unconfirmed.keys(), this.#signal)
+      }
+    } finally {
+      this.#snapshot.release(state.reader)
     }
   }
 

@@ -8,6 +8,7 @@
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import {
   type ApiObject,
+  type CacheChange,
   type IndexFunction,
   type Informer,
   keyOf,
@@ -50,6 +51,9 @@ export class Reader {
   }
 }
 
+/** By key, each object before its first hidden change, and after its last. */
+export type Undone<T> = ReadonlyMap<string, Pick<CacheChange<T>, 'before' | 'after'>>
+
 interface Read<T> {
   readonly reader: Reader
   readonly where: ((object: T) => boolean) | undefined
@@ -86,36 +90,55 @@ export class CacheReaders<T extends ApiObject> {
     if (!this.#byIndex.has(name)) this.#byIndex.set(name, groupingBy(valuesOf))
   }
 
-  /** Without a reader, nothing is recorded. */
-  viewFor(reader: Reader | undefined, part?: (object: T) => unknown): CacheView<T> {
+  /** Without a reader, nothing is recorded. The view shows the cache as it was before the `undone` changes. */
+  viewFor(reader: Reader | undefined, undone?: Undone<T>, part?: (object: T) => unknown): CacheView<T> {
     const isRecorded = reader !== undefined && part !== nothing
     const select = (
-      objects: readonly T[],
+      latest: readonly T[],
       grouping: Grouping<T> | undefined,
       name: string,
       where: Read<T>['where'],
     ): readonly T[] => {
       if (isRecorded && grouping) record(grouping, name, { reader, where, part })
+      const objects = grouping && undone?.size ? earlier(latest, undone, grouping, name) : latest
       return where ? objects.filter(where) : objects
     }
     return {
       get: (namespace, name) => {
-        if (isRecorded) record(this.#byKey, objectKey(namespace, name), { reader, where: undefined, part })
-        return this.#cache.get(namespace, name)
+        const key = objectKey(namespace, name)
+        if (isRecorded) record(this.#byKey, key, { reader, where: undefined, part })
+        return undone?.has(key) ? undone.get(key)?.before : this.#cache.get(namespace, name)
       },
       list: (namespace, where) =>
         select(this.#cache.list(namespace), this.#byNamespace, namespace ?? '', where),
       byIndex: (index, value, where) =>
         select(this.#cache.byIndex(index, value), this.#byIndex.get(index), value, where),
-      only: (narrower) => this.viewFor(reader, narrower),
+      only: (narrower) => this.viewFor(reader, undone, narrower),
     }
   }
 
-  #wake(before: T | undefined, after: T | undefined): void {
-    wakeIn(this.#byKey, before, after)
-    wakeIn(this.#byNamespace, before, after)
-    for (const grouping of this.#byIndex.values()) wakeIn(grouping, before, after)
+  /** Wakes `reader` if its view has hidden a change that concerns it. */
+  wakeForUndone(reader: Reader, undone: Undone<T>): void {
+    for (const { before, after } of undone.values()) this.#wake(before, after, reader)
   }
+
+  #wake(before: T | undefined, after: T | undefined, only?: Reader): void {
+    wakeIn(this.#byKey, before, after, only)
+    wakeIn(this.#byNamespace, before, after, only)
+    for (const grouping of this.#byIndex.values()) wakeIn(grouping, before, after, only)
+  }
+}
+
+/** The set of objects with this name, as it was before the `undone` changes. */
+function earlier<T extends ApiObject>(
+  latest: readonly T[],
+  undone: Undone<T>,
+  { namesOf }: Grouping<T>,
+  name: string,
+): readonly T[] {
+  const objects = latest.filter((object) => !undone.has(keyOf(object)))
+  for (const { before } of undone.values()) if (before && namesOf(before).includes(name)) objects.push(before)
+  return objects
 }
 
 function groupingBy<T>(namesOf: IndexFunction<T>): Grouping<T> {
@@ -135,12 +158,18 @@ function record<T>({ reads }: Grouping<T>, name: string, read: Read<T>): void {
   })
 }
 
-function wakeIn<T>({ namesOf, reads }: Grouping<T>, before: T | undefined, after: T | undefined): void {
+function wakeIn<T>(
+  { namesOf, reads }: Grouping<T>,
+  before: T | undefined,
+  after: T | undefined,
+  only: Reader | undefined,
+): void {
   if (reads.size === 0) return
   const [left, entered] = [before ? namesOf(before) : [], after ? namesOf(after) : []]
   for (const name of new Set([...left, ...entered])) {
     const [was, is] = [left.includes(name) ? before : undefined, entered.includes(name) ? after : undefined]
-    for (const read of reads.get(name) ?? []) if (isConcerned(read, was, is)) read.reader.wake()
+    for (const read of reads.get(name) ?? [])
+      if ((!only || read.reader === only) && isConcerned(read, was, is)) read.reader.wake()
   }
 }
 

@@ -70,11 +70,15 @@ export class QueueWorkers {
     const queue = this.#queue
     const state = this.#states.get(key) ?? newState(new Reader(() => queue.add(key)))
     this.#states.set(key, state)
-    const reconcileKey = (context: ControllerContext) => {
+    let isFirstRun = true
+    const reconcileKey = async (context: ControllerContext) => {
       const subject = sources[0]?.find(key)
+      // The snapshot of a later run may still show the former subject. The source has queued the key again.
+      if (subject !== state.subject && !isFirstRun) return
       if (subject !== state.subject) state.memory.clear()
       state.subject = subject
-      return reconcile(context, key)
+      isFirstRun = false
+      return await reconcile(context, key)
     }
     try {
       const { wait, requeueAfterMs } = await this.#options.run(() => decider.decide(state, reconcileKey))

@@ -35,6 +35,7 @@ export {
 } from './event-recorder.ts'
 export {
   Cache,
+  type CacheChange,
   type Informer,
   type InformerHandler,
   type IndexFunction,

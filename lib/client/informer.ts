@@ -23,6 +23,16 @@ export interface InformerHandler<T> {
   delete?(object: T): void
 }
 
+/** A change of a cache, with what is needed to undo it. */
+export interface CacheChange<T> {
+  readonly key: string
+  readonly before: T | undefined
+  readonly after: T | undefined
+  readonly revision: number
+  /** A list made the change. It happened at `revision` or earlier, and other changes may have been skipped. */
+  readonly isListed: boolean
+}
+
 /** Returns an object's index keys, in any order. Duplicates are allowed. */
 export type IndexFunction<T> = (object: T) => readonly string[]
 
@@ -69,6 +79,9 @@ export class Cache<T extends ApiObject> implements Informer<T> {
   readonly #namespaces = new Map<string, Set<string>>()
   readonly #indexes = new Map<string, Index<T>>()
   readonly #handlers = new Set<InformerHandler<T>>()
+  readonly #recorders = new Set<(change: CacheChange<T>) => void>()
+  /** The version of the list that is being applied. */
+  #listVersion: string | undefined
   #hasSynced = false
   #resourceVersion: string | undefined
   readonly #onSynced: () => void
@@ -123,11 +136,19 @@ export class Cache<T extends ApiObject> implements Informer<T> {
     }
   }
 
+  /** Calls `recorder` for each later change. Returns a function that removes it. */
+  record(recorder: (change: CacheChange<T>) => void): () => void {
+    this.#recorders.add(recorder)
+    return () => void this.#recorders.delete(recorder)
+  }
+
   /** Replaces the contents with a full list. */
   replace(items: readonly T[], resourceVersion: string): void {
     const keys = new Set(items.map(keyOf))
+    this.#listVersion = resourceVersion
     for (const [key, object] of [...this.#objects]) if (!keys.has(key)) this.#remove(key, object)
     for (const item of items) this.#put(item)
+    this.#listVersion = undefined
     this.#resourceVersion = resourceVersion
     this.#markSynced()
   }
@@ -169,6 +190,14 @@ export class Cache<T extends ApiObject> implements Informer<T> {
     }
   }
 
+  #recordChange(key: string, after: T | undefined): void {
+    if (this.#recorders.size === 0) return
+    const revision = Number(this.#listVersion ?? this.#resourceVersion)
+    const isListed = this.#listVersion !== undefined
+    for (const recorder of this.#recorders)
+      recorder({ key, before: this.#objects.get(key), after, revision, isListed })
+  }
+
   #select(keys: ReadonlySet<string> | undefined): readonly T[] {
     const selected: T[] = []
     for (const key of keys ?? []) {
@@ -199,6 +228,7 @@ export class Cache<T extends ApiObject> implements Informer<T> {
   #remove(key: string, last: T): void {
     const cached = this.#objects.get(key)
     if (cached === undefined) return
+    this.#recordChange(key, undefined)
     this.#objects.delete(key)
     this.#unindex(key, cached)
     const namespace = cached.metadata.namespace ?? ''
@@ -209,6 +239,7 @@ export class Cache<T extends ApiObject> implements Informer<T> {
   }
 
   #store(key: string, object: T): void {
+    this.#recordChange(key, object)
     this.#objects.set(key, object)
     const namespace = object.metadata.namespace ?? ''
     const keys = this.#namespaces.get(namespace) ?? new Set()

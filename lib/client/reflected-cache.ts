@@ -17,7 +17,7 @@ import type { TaskGroup } from '../platform/async/tasks.ts'
 import type { ApiObject, ClientPlatform, WatchStream } from './api-client.ts'
 import { coalesceReads } from './coalesced-reads.ts'
 import { compacting } from './compacting.ts'
-import { Cache, type Informer, type InformerHandler } from './informer.ts'
+import { Cache, type CacheChange, type Informer, type InformerHandler } from './informer.ts'
 import { type ReflectorOptions, type ReflectorTarget, runReflector } from './reflector.ts'
 
 export interface SharedInformer<T> extends Pick<Informer<T>, 'hasSynced' | 'onChange'> {
@@ -34,6 +34,8 @@ export interface SharedInformer<T> extends Pick<Informer<T>, 'hasSynced' | 'onCh
   readonly stale: Informer<T>
   /** Like `stale`, but empty until the first list. It suits a reader that only uses what it finds. */
   readonly orEmpty: Informer<T>
+  /** Calls `recorder` for each later change. Returns a function that removes it. */
+  record(recorder: (change: CacheChange<T>) => void): () => void
 }
 
 /** What the informers of one factory share. */
@@ -115,6 +117,10 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
 
   onChange(handler: InformerHandler<T>): () => void {
     return this.#runningHandlers(() => this.#cache.onChange(handler))
+  }
+
+  record(recorder: (change: CacheChange<T>) => void): () => void {
+    return this.#cache.record(recorder)
   }
 
   /** Starts or restarts the reflector. `hasSynced` is false until the cache includes every earlier write. */

@@ -3,7 +3,8 @@ import type { Patch } from '../../harness/sim/search/patch.ts'
 
 /** `confirm` succeeds for these controllers although their caches of these resources have not caught up. */
 function withoutBarrier(name: string, workload: string, controllers: RegExp, resources: RegExp): Patch {
-  const lagging = '{ ...cache, informer: (cache.lagging ??= { current: async () => {} }) }'
+  const informer = '{ current: async () => {}, record: () => () => {}, stale: { resourceVersion() {} } }'
+  const lagging = `(cache.lagging ??= { ...cache, informer: ${informer} })`
   return {
     name,
     workload,
@@ -13,7 +14,17 @@ function withoutBarrier(name: string, workload: string, controllers: RegExp, res
   }
 }
 
+/** A confirmed reconcile sees each cache as far as it has got. */
+function withoutSnapshot(name: string, workload: string): Patch {
+  const find = 'if (isExact) return recordings.forEach((recording) => recording.returnTo(revision))'
+  return { name, workload, file: 'controllers/framework/snapshot.ts', find, replace: 'return' }
+}
+
 export const barrierBugs: readonly Patch[] = [
+  // Kubernetes issue 42639.
+  withoutSnapshot('an-adoption-trusts-the-cached-owner', 'replicasets'),
+  withoutSnapshot('a-claim-is-newer-than-the-cached-pods', 'devices'),
+  withoutBarrier('a-replaced-deployment-goes-on-working', 'deployments', /^deployment-/, /^deployments$/),
   withoutBarrier('a-replicaset-trusts-its-cached-pods', 'replicasets', /^replicaset-/, /^pods$/),
   withoutBarrier('a-deleted-replicaset-creates-pods', 'replicasets', /^replicaset-/, /^replicasets$/),
   withoutBarrier('a-job-trusts-its-cached-pods', 'jobs', /^job-/, /^pods$/),

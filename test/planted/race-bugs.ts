@@ -3,21 +3,6 @@ import type { Patch } from '../../harness/sim/search/patch.ts'
 
 export const raceBugs: readonly Patch[] = [
   {
-    // Kubernetes issue 42639.
-    name: 'an-adoption-trusts-the-cached-owner',
-    file: 'controllers/framework/adoption.ts',
-    find: ' && !(await canAdopt(context, options))',
-    replace: ' && false',
-    workload: 'replicasets',
-  },
-  {
-    name: 'an-adoption-takes-a-successor-for-the-owner',
-    file: 'controllers/framework/adoption.ts',
-    find: 'live?.metadata.uid === metadata.uid',
-    replace: 'live !== undefined',
-    workload: 'replicasets',
-  },
-  {
     name: 'the-term-is-checked-before-the-transaction',
     file: 'apiserver/leadership/term-guard.ts',
     find: 'const name = objectKey(leases, term.namespace, term.leaseName)',

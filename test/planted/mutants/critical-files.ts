@@ -68,6 +68,7 @@ export const criticalFiles: readonly string[] = [
   'controllers/framework/decider.ts',
   'controllers/framework/pod-control.ts',
   'controllers/framework/reads.ts',
+  'controllers/framework/snapshot.ts',
   'controllers/garbage-collector/controller.ts',
   'controllers/garbage-collector/decide.ts',
   'controllers/garbage-collector/live-reads.ts',

@@ -1,0 +1,88 @@
+/**
+ * Shows several caches at one revision of the store, which is no older than the call of `take`.
+ *
+ * Caches that have caught up go on to receive changes, each at its own pace. A ResourceClaim could thus name
+ * a pod that was created a moment ago, and that the cache of pods still lacks. So the snapshot has the
+ * revision of the cache that is furthest behind, and undoes the later changes of the others.
+ */
+import { trusted } from '../../lib/api/meta/json.ts'
+import type { ApiObject, CacheChange, SharedInformer } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import type { CacheReaders, Reader, Undone } from './reads.ts'
+
+export interface TrackedCache<T extends ApiObject> {
+  readonly informer: SharedInformer<T>
+  readonly readers: CacheReaders<T>
+}
+
+/**
+ * A list cannot be undone in part, so the caches catch up again after one. An apiserver that can only list
+ * could make that go on for ever, and the last attempt then shows each cache as it is.
+ */
+const attemptsMax = 3
+
+export class Snapshot {
+  readonly #recordings = new Map<TrackedCache<ApiObject>, Recording>()
+
+  /** Undefined if the cache is not part of the snapshot. */
+  undoneIn<T extends ApiObject>(cache: TrackedCache<T>): Undone<T> | undefined {
+    return trusted(this.#recordings.get(trusted(cache))?.undone)
+  }
+
+  /**
+   * Adds `further` caches, and moves the snapshot to a current revision.
+   * @throws ApiError if a cache cannot catch up; the signal's reason
+   */
+  async take(further: Iterable<TrackedCache<ApiObject>>, signal: AbortSignal): Promise<void> {
+    const caches = [...this.#recordings.keys(), ...further]
+    for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
+      this.release(undefined)
+      for (const cache of caches) this.#recordings.set(cache, new Recording(cache.informer))
+      await Promise.all(caches.map(({ informer }) => informer.current(signal)))
+      // The cache of a kind that is not served has the version 0, and stays empty.
+      const revision = Math.min(
+        ...caches.map(({ informer }) => Number(informer.stale.resourceVersion()) || Infinity),
+      )
+      const recordings = [...this.#recordings.values()]
+      const isExact = recordings.every((recording) => recording.canReturnTo(revision))
+      sometimes('controllers: a list makes the caches catch up again', !isExact)
+      if (isExact) return recordings.forEach((recording) => recording.returnTo(revision))
+    }
+  }
+
+  /** Empties the snapshot, and wakes `reader` if it has missed a change. */
+  release(reader: Reader | undefined): void {
+    for (const [{ readers }, { stop, undone }] of this.#recordings) {
+      stop()
+      if (reader) readers.wakeForUndone(reader, undone)
+    }
+    this.#recordings.clear()
+  }
+}
+
+/** The changes of one cache since it was asked to catch up. */
+class Recording {
+  readonly undone = new Map<string, Pick<CacheChange<ApiObject>, 'before' | 'after'>>()
+  readonly stop: () => void
+  /** Undefined after `returnTo`, when every further change is undone at once. */
+  #changes: CacheChange<ApiObject>[] | undefined = []
+
+  constructor(informer: SharedInformer<ApiObject>) {
+    this.stop = informer.record((change) => (this.#changes ? this.#changes.push(change) : this.#undo(change)))
+  }
+
+  canReturnTo(revision: number): boolean {
+    return !this.#changes?.some((change) => change.isListed && change.revision > revision)
+  }
+
+  returnTo(revision: number): void {
+    for (const change of this.#changes ?? []) if (change.revision > revision) this.#undo(change)
+    sometimes('controllers: a snapshot hides the changes of a cache that is ahead', this.undone.size > 0)
+    this.#changes = undefined
+  }
+
+  #undo(change: CacheChange<ApiObject>): void {
+    const { before } = this.undone.get(change.key) ?? change
+    this.undone.set(change.key, { before, after: change.after })
+  }
+}
