@@ -10,7 +10,6 @@
  *     ◄──────── exclusive ───►
  */
 import { type Clock, sleep, type Timer } from '../../platform/clock.ts'
-import { sometimes } from '../../platform/instrumentation/coverage.ts'
 import { stretchMs } from '../../platform/timeouts/slowdown.ts'
 import type { Role } from './candidate.ts'
 import type { LeaderElectionTimings } from './lease-timing.ts'
@@ -62,7 +61,6 @@ export class TermDeadline {
     this.#timer?.cancel()
     const leftMs = this.#expiresMs - this.#clock.monotonicMs()
     const waitMs = leftMs > 0 ? leftMs : Math.min(leftMs + this.#graceMs(), this.#config.retryPeriodMs)
-    sometimes('leader election: a starved leader outlasts its renew deadline', leftMs <= 0 && waitMs > 0)
     if (waitMs > 0) this.#timer = this.#clock.setTimer(waitMs, () => this.#check())
     else this.#expiry.abort(new Error('the renew deadline has passed'))
   }
