@@ -57,7 +57,8 @@ const restarts: readonly Row[] = [
 /** The events that begin a round, and those that follow before the cluster has recovered. */
 const mixes = {
   life: {
-    first: [...accidents, ...mishaps, ['command', 3, [...members, podTarget]]],
+    // The row for the kubelet is there because only its restart adopts running pods.
+    first: [...accidents, ['kill', 4, ['n1']], ...mishaps, ['command', 3, [...members, podTarget]]],
     later: [...accidents, ...commands, podCommands],
     laterMax: 3,
   },
