@@ -90,7 +90,7 @@ export class CacheReaders<T extends ApiObject> {
     if (!this.#byIndex.has(name)) this.#byIndex.set(name, groupingBy(valuesOf))
   }
 
-  /** Without a reader, nothing is recorded. The view shows the cache as it was before the `undone` changes. */
+  /** Without a reader, nothing is recorded. The view hides the `undone` changes. */
   viewFor(reader: Reader | undefined, undone?: Undone<T>, part?: (object: T) => unknown): CacheView<T> {
     const isRecorded = reader !== undefined && part !== nothing
     const select = (

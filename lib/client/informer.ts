@@ -29,7 +29,7 @@ export interface CacheChange<T> {
   readonly before: T | undefined
   readonly after: T | undefined
   readonly revision: number
-  /** A list made the change. It happened at `revision` or earlier, and other changes may have been skipped. */
+  /** A list made the change. It happened at `revision` or earlier, and others may have been skipped. */
   readonly isListed: boolean
 }
 
