@@ -11,6 +11,7 @@ import type { TlsIdentity } from '../../lib/platform/network.ts'
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { storeClientConformance } from '../../store/client/conformance/store-client.conformance.ts'
 import { createEtcdClient } from '../../store/client/index.ts'
+import { prefixEnd } from '../../store/client/store-client.ts'
 import { StoreCluster, type StoreClusterOptions, type TlsFiles } from '../../harness/real/store-cluster.ts'
 import { hasEtcd } from '../processes/store-tools.ts'
 import { E2eCluster } from './cluster.ts'
@@ -41,10 +42,13 @@ function inTime<T>(promise: Promise<T>): Promise<T> {
   )
 }
 
+function connectTo(etcd: StoreCluster, tls: TlsIdentity | undefined) {
+  return createEtcdClient(platform, { endpoints: members.map((member) => etcd.clientAddress(member)), tls })
+}
+
 function conformance(name: string, etcd: StoreCluster, tls?: TlsIdentity): void {
   let runs = 0
-  const connect = () =>
-    createEtcdClient(platform, { endpoints: members.map((member) => etcd.clientAddress(member)), tls })
+  const connect = () => connectTo(etcd, tls)
   const create = async () => {
     runs += 1
     const client = connect()
@@ -72,7 +76,7 @@ async function configMaps(): Promise<readonly string[]> {
   return stdout.split('\n').filter((line) => line.startsWith('configmap/e2e-'))
 }
 
-async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> {
+async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles, tls: TlsIdentity): Promise<void> {
   await t.test('kubectl keeps working when the etcd leader is killed', async (t) => {
     const tlsFlags = [
       '--etcd-cafile',
@@ -82,6 +86,15 @@ async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> 
       '--etcd-keyfile',
       files.key,
     ]
+    // The storage suite has left values that are no Kubernetes objects.
+    const client = connectTo(etcd, tls)
+    const key = Buffer.from('/registry/')
+    await client.txn({
+      compare: [],
+      success: [{ type: 'delete', key, rangeEnd: prefixEnd(key) }],
+      failure: [],
+    })
+    await client.close()
     const urls = members.map((member) => etcd.clientUrl(member))
     await cluster.create('--etcd-servers', urls.join(','), ...tlsFlags, '--runtime', 'fake')
     const received: string[] = []
@@ -177,5 +190,5 @@ if (!hasEtcd()) {
   const { files, identity } = await makeTls(`${tmpdir()}/skedia-e2e-etcd-pki`)
   const etcd = await started({ program: 'etcd', basePort: 21_850, tls: files }, 'etcd')
   conformance('the etcd client on etcd', etcd, identity)
-  await aClusterOnIt(etcd, files)
+  await aClusterOnIt(etcd, files, identity)
 }
