@@ -34,7 +34,7 @@ import { servePodResources } from './devices/pod-resources.ts'
 import { devicesAnnotation, publishSimulatedDevices, simulatedDriver } from './devices/simulated-devices.ts'
 import { EvictionManager } from './eviction/eviction-manager.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
-import { runImageGc } from './images/image-gc.ts'
+import { runImageGc, runLeftoverRemoval } from './images/image-gc.ts'
 import { NodeAgent } from './node/node-agent.ts'
 import { allocatableOf, capacityOf } from './node/node-object.ts'
 import type { MachineFacts, NodeHost } from './host/node-host.ts'
@@ -256,6 +256,7 @@ class RunningKubelet implements Kubelet {
     if (host.network.restoreHostPorts) this.#tasks.run('host ports', (signal) => this.#keepHostPorts(signal))
     this.#tasks.run('eviction', (signal) => this.#eviction.run(signal))
     this.#tasks.run('image clean-up', (signal) => runImageGc(platform, host, config.evictionHard, signal))
+    this.#tasks.run('image leftovers', (signal) => runLeftoverRemoval(platform, host, signal))
     this.#informers.start()
     this.#policyInformers.start()
     this.#tasks.run('first list', async (signal) => {

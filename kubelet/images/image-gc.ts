@@ -16,6 +16,7 @@ import type { ImageSummary } from './image-service.ts'
 /** The counterpart of `imageGCHighThresholdPercent: 85`. */
 const freeShareDefault = 0.15
 const periodMs = 300_000
+const leftoversPeriodMs = 60_000
 
 type ImageHost = Pick<NodeHost, 'images' | 'runtime' | 'volumes'>
 
@@ -36,6 +37,20 @@ export async function runImageGc(
         error: messageOf(error),
       })
     }
+  }
+}
+
+/** A pull or `skedia image load` cannot clean up if it is killed, or if the disk has become read-only. */
+export async function runLeftoverRemoval(
+  { clock, log }: { readonly clock: Clock; readonly log: Log },
+  { images }: Pick<NodeHost, 'images'>,
+  signal: AbortSignal,
+): Promise<void> {
+  while (images.removeLeftovers) {
+    await sleep(pollingClock(clock), leftoversPeriodMs, signal)
+    await images
+      .removeLeftovers()
+      .catch((error: unknown) => log.warn('cannot delete temporary image files', { error: messageOf(error) }))
   }
 }
 

@@ -67,4 +67,6 @@ export interface ImageService {
   list(): Promise<readonly ImageSummary[]>
   /** Returns false, and keeps the image, if a container is using it. */
   remove(id: string): Promise<boolean>
+  /** Deletes what dead processes and failed deletions have left, which may be a half-unpacked layer. */
+  removeLeftovers?(): Promise<void>
 }

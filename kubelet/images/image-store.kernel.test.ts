@@ -151,6 +151,22 @@ t.test('temporary files are collected although their pid belongs to another proc
   t.same(files.list(tmp).toSorted(), [...inUse, nameOf(process.pid, 0, hex)].sort())
 })
 
+t.test('what a failed deletion has left is deleted later, by the same process too', async (t) => {
+  const { directory, config } = setUp(t)
+  await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
+  const [image] = await loadImages(platform, config, { path: `${directory}/layout` })
+  let isReadOnly = true
+  const run: typeof processes.run = (command) =>
+    isReadOnly ? Promise.reject(new Error('EROFS')) : processes.run(command)
+  const store = openImageStore({ ...platform, processes: { ...processes, run } }, config)
+  await t.rejects(store.remove(image?.id ?? ''), /EROFS/)
+  await t.rejects(store.removeLeftovers(), /EROFS/)
+  t.equal(files.list(`${config.directory}/tmp`).length, 1)
+  isReadOnly = false
+  await store.removeLeftovers()
+  t.same(files.list(`${config.directory}/tmp`), [])
+})
+
 t.test('a damaged layer is rejected and leaves no files', async (t) => {
   const { directory, config } = setUp(t)
   await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])

@@ -73,6 +73,8 @@ export class ImageStore implements ImageService {
   readonly #layerTurns = new Map<string, Semaphore>()
   /** By registry. */
   readonly #downloads = new Map<string, Semaphore>()
+  /** The temporary paths that this process no longer needs, and has not deleted yet. */
+  readonly #undeleted = new Set<string>()
   readonly #prefix: string
   #sequence = 0
 
@@ -250,8 +252,17 @@ export class ImageStore implements ImageService {
       .filter((name) => !name.startsWith(this.#prefix) && isAbandoned(processes, name))
   }
 
-  /** Deletes what crashed processes have left, which may be a half-unpacked layer. */
+  /** Deletes a temporary path. If that fails, `removeLeftovers` tries again. */
+  async #discard(path: string): Promise<void> {
+    this.#undeleted.delete(path)
+    await removeLargeTree(this.#options, path).catch((error: unknown) => {
+      this.#undeleted.add(path)
+      throw error
+    })
+  }
+
   async removeLeftovers(): Promise<void> {
+    for (const path of [...this.#undeleted]) await this.#discard(path)
     for (const name of this.#leftovers())
       await removeLargeTree(this.#options, this.#options.directory, 'tmp', name)
   }
@@ -268,7 +279,7 @@ export class ImageStore implements ImageService {
       // Another pull may start on this path while it is being deleted.
       const aside = this.temporaryPath()
       if (this.#files.exists(path)) this.#files.rename(path, aside)
-      await removeLargeTree(this.#options, aside)
+      await this.#discard(aside)
     }
   }
 
@@ -360,7 +371,7 @@ export class ImageStore implements ImageService {
       if (implied.length > 0) this.#files.write(this.#notePath('implied', target), implied.join('\n'))
       await this.#publish(directory, target, diffId ?? layer.digest)
     } finally {
-      await removeLargeTree(this.#options, directory)
+      await this.#discard(directory)
     }
     return target
   }
@@ -374,7 +385,7 @@ export class ImageStore implements ImageService {
     if (this.#files.exists(target)) this.#files.rename(target, damaged)
     this.#files.rename(directory, target)
     this.#files.write(this.#notePath('synced', target), diffId, { isDurable: true })
-    await removeLargeTree(this.#options, damaged)
+    await this.#discard(damaged)
   }
 
   #isSynced(layer: string): boolean {
@@ -399,22 +410,21 @@ export class ImageStore implements ImageService {
       await writeDirectories(this.#options, directory, wanted)
       await this.#publish(directory, target)
     } finally {
-      await removeLargeTree(this.#options, directory)
+      await this.#discard(directory)
     }
     return target
   }
 
   /** Renames all layers before the first `await`, so that no pull can use one that is about to be deleted. */
   async #removeLayers(layers: readonly string[]): Promise<void> {
-    const renamed: string[] = []
     for (const layer of layers) {
       if (!this.#files.exists(layer)) continue
       const aside = this.temporaryPath()
       this.#files.rename(layer, aside)
-      renamed.push(aside)
+      this.#undeleted.add(aside)
       for (const kind of ['implied', 'synced'] as const) this.#files.remove(this.#notePath(kind, layer))
     }
-    for (const path of renamed) await removeLargeTree(this.#options, path)
+    await this.removeLeftovers()
   }
 
   #notePath(kind: 'implied' | 'synced', layer: string): string {
