@@ -24,7 +24,7 @@ export const barrierBugs: readonly Patch[] = [
   // Kubernetes issue 42639.
   withoutSnapshot('an-adoption-trusts-the-cached-owner', 'replicasets'),
   withoutSnapshot('a-claim-is-newer-than-the-cached-pods', 'devices'),
-  withoutBarrier('a-replaced-deployment-goes-on-working', 'deployments', /^deployment-/, /^deployments$/),
+  withoutBarrier('a-replaced-statefulset-goes-on-working', 'statefulsets', /^statefulset-/, /^statefulsets$/),
   withoutBarrier('a-replicaset-trusts-its-cached-pods', 'replicasets', /^replicaset-/, /^pods$/),
   withoutBarrier('a-deleted-replicaset-creates-pods', 'replicasets', /^replicaset-/, /^replicasets$/),
   withoutBarrier('a-job-trusts-its-cached-pods', 'jobs', /^job-/, /^pods$/),
