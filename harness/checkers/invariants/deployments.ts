@@ -66,8 +66,19 @@ function steadyOwner(view: View, set: ReplicaSet): Deployment | undefined {
   return isUndisturbed && (changeCount === 0 || (changeCount === 1 && isComplete(first))) ? last : undefined
 }
 
-function scalingProblem(view: View, set: ReplicaSet, before: number): Problem {
-  const deployment = steadyOwner(view, set)
+/**
+ * Proportional scaling takes no account of availability. It is in progress until every active ReplicaSet
+ * records the Deployment's new size, which can be long after the change of the spec.
+ */
+function isScaling(before: ReplicaSet, after: ReplicaSet, view: View): boolean {
+  const recordedSize = ({ metadata }: ReplicaSet): unknown =>
+    metadata.annotations?.['deployment.kubernetes.io/desired-replicas']
+  const sets = ownedBy(view.objects.list(replicaSets, after.metadata.namespace), controllerOf(after)?.uid)
+  return [before, ...sets].some((set) => replicasOf(set) > 0 && recordedSize(set) !== recordedSize(after))
+}
+
+function scalingProblem(view: View, set: ReplicaSet, previous: ReplicaSet | undefined): Problem {
+  const [deployment, before] = [steadyOwner(view, set), previous ? replicasOf(previous) : 0]
   if (!deployment || replicasOf(set) === before) return undefined
   const { namespace, uid } = deployment.metadata
   const wanted = replicasOf(deployment)
@@ -99,30 +110,21 @@ function scalingProblem(view: View, set: ReplicaSet, before: number): Problem {
   const needed = minAvailableOf(deployment)
   const isOld = wantedImage(set) !== wantedImage(deployment)
   return unless(
-    !isOld || available >= needed,
+    !isOld || available >= needed || (previous !== undefined && isScaling(previous, set, view)),
     `was scaled down to ${available} available replicas, where the rollout must keep ${needed}`,
   )
 }
 
-/**
- * Checks that a step of a rollout leaves enough available pods, even while the spec keeps changing.
- * Proportional scaling promises no such thing, and is excused. That scaling is in progress until every active
- * ReplicaSet records the Deployment's new size.
- */
+/** Checks that a step of a rollout leaves enough available pods, even while the spec keeps changing. */
 function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: View): Problem {
   const availableOf = (set: ReplicaSet): number =>
     Math.min(replicasOf(set), set.status?.availableReplicas ?? 0)
-  const recordedSize = ({ metadata }: ReplicaSet): unknown =>
-    metadata.annotations?.['deployment.kubernetes.io/desired-replicas']
   if (availableOf(after) >= availableOf(before)) return undefined
   const { namespace, uid } = after.metadata
   const [versions, owner] = [view.owners(deployments, after), controllerOf(after)?.uid]
   const isRolling =
     versions.length > 0 && versions.every(({ spec }) => !spec?.paused && spec?.strategy?.rollingUpdate)
-  const isScaling = [before, ...ownedBy(view.objects.list(replicaSets, namespace), owner)].some(
-    (set) => replicasOf(set) > 0 && recordedSize(set) !== recordedSize(after),
-  )
-  if (!isRolling || isScaling) return undefined
+  if (!isRolling || isScaling(before, after, view)) return undefined
   const most = new Map<unknown, number>()
   for (const set of ownedBy(view.all(replicaSets, namespace), owner))
     most.set(set.metadata.uid, Math.max(most.get(set.metadata.uid) ?? 0, availableOf(set)))
@@ -166,10 +168,7 @@ export const deploymentInvariant: Invariant = {
         unless(twins.length === 0, 'duplicates another')
       )
     }),
-    on(
-      replicaSets,
-      ({ before, after }, view) => after && scalingProblem(view, after, before ? replicasOf(before) : 0),
-    ),
+    on(replicaSets, ({ before, after }, view) => after && scalingProblem(view, after, before)),
     onUpdate(replicaSets, availabilityProblem),
     onUpdate(deployments, (before, after, { wallMs }) => {
       const sinceMs =
