@@ -141,9 +141,9 @@ function changedPaths(): readonly string[] {
 const quietTests = /^test\/e2e\/(overload|starved)\./
 /** These share no ports or addresses with other tests. */
 const independentTests =
-  /^(cluster\/library|harness\/(checkers|controller-test|report)|test\/(containerd|planted|power-cuts|tlc))\//
+  /^(cluster\/library|harness\/(checkers|controller-test|report|sim)|test\/(containerd|planted|power-cuts|tlc))\//
 /** These take about half an hour each. They start early, so that no core is idle at the end. */
-const longTests = /\/(controller-test|planted)\.nightly\./
+const longTests = /\/(controller-test|planted|progress\/matrix)\.nightly\./
 
 /** The machine lane takes longest, and other jobs fill the remaining cores. */
 export function nightlyJobs(times: number): readonly Job[] {
@@ -159,7 +159,6 @@ export function nightlyJobs(times: number): readonly Job[] {
   return [
     ...quiet.map((job) => ({ ...job, cores: Number.POSITIVE_INFINITY })),
     ...onThisMachine.map((job) => ({ ...job, lane: 'machine' })),
-    simulationSearch(),
     ...independent.filter(({ name }) => longTests.test(name)),
     ...independent.filter(({ name }) => !longTests.test(name)),
     ...longerAtNight,
@@ -226,18 +225,11 @@ function remainingSimulations(times: number): readonly Job[] {
   })
 }
 
-/** Searches all layers with seeds that differ each hour. Fails if a coverage counter stays at zero. */
-function simulationSearch(): Job {
-  const base = new Date().toISOString().slice(0, 13).replaceAll(/[-T]/g, '')
-  const flags = ['--time', '1h', '--base', `${base}00000`, '--require-coverage']
-  return simulation('sim-search', 7200, ...flags)
-}
-
 function simulation(name: string, timeoutSeconds: number, ...flags: readonly string[]): Job {
   const read = (output: string): Verdict => {
     const [passed = 0, seeds = 0] = /(\d+) of (\d+) seeds held/.exec(output)?.slice(1).map(Number) ?? []
     const failure = passed > 0 ? undefined : 'no seed passed'
-    return { passed, failed: flags.includes('--time') ? 0 : seeds - passed, skipped: [], failure }
+    return { passed, failed: seeds - passed, skipped: [], failure }
   }
   return {
     step: 'sim',
