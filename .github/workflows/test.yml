@@ -44,7 +44,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: ${{ fromJSON(contains('schedule workflow_dispatch', github.event_name) && '["ci", "nightly"]' || '["ci"]') }}
+        suite: ${{ fromJSON(contains('schedule workflow_dispatch', github.event_name) && '["ci", "nightly", "search"]' || '["ci"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.suite == 'ci' && 90 || 360 }}
     # A skipped test fails this run, so it uses Debian 12, where every test is known to work.
@@ -76,6 +76,8 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends qemu-user-static libstdc++6-arm64-cross
           npm run nightly
+      - if: matrix.suite == 'search'
+        run: npm run sim -- --time 1h --keep-going .tap/logs
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
