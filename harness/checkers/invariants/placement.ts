@@ -37,20 +37,33 @@ function requestOf({ spec }: Pod, resource: string): number {
   )
 }
 
-/** Checks that the pods `together` fit on the node. Workloads use one host address, so it is ignored. */
-export function crowdingProblem(node: Node | undefined, together: readonly Pod[]): Problem {
+/**
+ * Checks that the pods `together` fit on the node, in the resources and host ports that `judged` need. A pod
+ * that was created with a node name can overfill a node, which keeps out only the pods with the same needs.
+ * Workloads use one host address, so it is ignored.
+ */
+export function crowdingProblem(
+  node: Node | undefined,
+  together: readonly Pod[],
+  judged = together,
+): Problem {
   const exceeded = ['cpu', 'memory', 'ephemeral-storage'].find(
     (resource) =>
+      judged.some((pod) => requestOf(pod, resource) > 0) &&
       together.reduce((total, pod) => total + requestOf(pod, resource), 0) >
-      toMilli(parseQuantity(node?.status?.allocatable?.[resource] ?? 0)),
+        toMilli(parseQuantity(node?.status?.allocatable?.[resource] ?? 0)),
   )
-  const ports = together
-    .flatMap(({ spec }) => spec?.containers[0]?.ports ?? [])
-    .flatMap(({ hostPort, protocol }) => (hostPort ? `${hostPort}/${protocol}` : []))
+  const ports = together.flatMap(hostPortsOf)
+  const isShared = (port: string): boolean => ports.indexOf(port) !== ports.lastIndexOf(port)
   return (
     unless(exceeded === undefined, `makes the requests on its node exceed the allocatable ${exceeded}`) ??
-    unless(new Set(ports).size === ports.length, 'shares a host port')
+    unless(!judged.flatMap(hostPortsOf).some(isShared), 'shares a host port')
   )
+}
+
+function hostPortsOf({ spec }: Pod): readonly string[] {
+  const ports = spec?.containers[0]?.ports ?? []
+  return ports.flatMap(({ hostPort, protocol }) => (hostPort ? `${hostPort}/${protocol}` : []))
 }
 
 /** Checks that the pod may run on the node. `around` must not include the pod itself. */
@@ -63,7 +76,7 @@ export function placementProblem(pod: Pod, node: Node, around: Surroundings): Pr
   const rival = pods.find((other) => repels(pod, other, other) || repels(other, pod, other))
   const constraints = pod.spec?.topologySpreadConstraints ?? []
   return (
-    crowdingProblem(node, [pod, ...pods.filter((each) => nodeOf(each) === node.metadata.name)]) ??
+    crowdingProblem(node, [pod, ...pods.filter((each) => nodeOf(each) === node.metadata.name)], [pod]) ??
     unless(!rival, `violates an anti-affinity with ${rival?.metadata.name}`) ??
     unless(meetsAffinity(pod, node, around), 'violates its affinity') ??
     unless(
