@@ -96,7 +96,8 @@ export class WorkerError extends Error {
 
 const workerFlags = [
   '--max-old-space-size=2048',
-  '--min-semi-space-size=16',
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
   '--single-threaded-gc',
   // The profile is flat, so the compiler spends more time on inlining than that saves.
   '--no-turbo-inlining',
