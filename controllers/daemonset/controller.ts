@@ -70,7 +70,7 @@ async function reconcile(context: ControllerContext, set: DaemonSet): Promise<Re
   })
   const live = new Set(pods.map(({ metadata }) => metadata.labels?.[revisionHashLabel]))
   const older = history.known.filter((revision) => hashOfRevision(revision) !== hash)
-  const surplus = surplusRevisions(older, set.spec?.revisionHistoryLimit ?? 10, (each) => live.has(each))
+  const surplus = surplusRevisions(set, older, (each) => live.has(each))
   const waitMs = uncertainWaitMs(context, set)
   const isDue = waitMs === undefined && plan.create.length + plan.delete.length + surplus.length > 0
   const confirmed = isDue ? context.confirm() : undefined

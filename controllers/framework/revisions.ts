@@ -156,15 +156,16 @@ function newRevision<O extends ApiObject>(
 }
 
 /**
- * The oldest revisions that are not live, as far as there are more than `limit`. A negative limit keeps all.
- * Pure.
+ * The oldest revisions that are not live, as far as there are more than the owner's limit. A negative limit
+ * keeps all. So does a terminating owner, whose revisions only seem idle once its pods are orphaned. Pure.
  */
 export function surplusRevisions(
+  owner: ApiObject & { readonly spec?: { readonly revisionHistoryLimit?: number | undefined } | undefined },
   revisions: readonly ControllerRevision[],
-  limit: number,
   isLive: (hash: string) => boolean = () => false,
 ): readonly ControllerRevision[] {
-  if (limit < 0) return []
+  const limit = owner.spec?.revisionHistoryLimit ?? 10
+  if (limit < 0 || owner.metadata.deletionTimestamp !== undefined) return []
   const idle = sortRevisions(revisions).filter((revision) => !isLive(hashOfRevision(revision)))
   return idle.slice(0, Math.max(revisions.length - limit, 0))
 }

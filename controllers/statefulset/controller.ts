@@ -68,7 +68,7 @@ async function reconcile(context: ControllerContext, set: StatefulSet): Promise<
   // Pods of a StatefulSet are labelled with the revision's name, not its hash.
   const live = new Set([update.name, current.name, ...revisionNamesInUse(context, set)])
   const unused = history.known.filter(({ metadata }) => !live.has(metadata.name))
-  const surplus = surplusRevisions(unused, set.spec?.revisionHistoryLimit ?? 10)
+  const surplus = surplusRevisions(set, unused)
   const repairs = plan.repair.filter((pod) => needsRepair(claims, set, pod))
   const writeCount = plan.create.length + plan.delete.length + repairs.length + owners.length + surplus.length
   // The status needs confirmation too, because nothing could restore an overwritten `currentRevision`.
