@@ -17,7 +17,7 @@ export interface TrackedCache<T extends ApiObject> {
 
 /**
  * A list cannot be undone in part, so the caches catch up again after one. An apiserver that can only list
- * could make that go on for ever, and the last attempt then shows each cache as it is.
+ * could make that go on forever, and the last attempt then shows each cache as it is.
  */
 const attemptsMax = 3
 
