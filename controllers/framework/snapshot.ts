@@ -6,6 +6,7 @@
  * revision of the cache that is furthest behind, and undoes the later changes of the others.
  */
 import { trusted } from '../../lib/api/meta/json.ts'
+import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { ApiObject, CacheChange, SharedInformer } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { CacheReaders, Reader, Undone } from './reads.ts'
@@ -17,7 +18,7 @@ export interface TrackedCache<T extends ApiObject> {
 
 /**
  * A list cannot be undone in part, so the caches catch up again after one. An apiserver that can only list
- * could make that go on forever, and the last attempt then shows each cache as it is.
+ * could make that go on for long, so the reconcile then fails, and is retried after its backoff.
  */
 const attemptsMax = 3
 
@@ -31,7 +32,7 @@ export class Snapshot {
 
   /**
    * Adds `further` caches, and moves the snapshot to a current revision.
-   * @throws ApiError if a cache cannot catch up; the signal's reason
+   * @throws ApiError if a cache cannot catch up, or only by lists that skip the revision; the signal's reason
    */
   async take(further: Iterable<TrackedCache<ApiObject>>, signal: AbortSignal): Promise<void> {
     const caches = [...this.#recordings.keys(), ...further]
@@ -48,6 +49,7 @@ export class Snapshot {
       sometimes('controllers: a list makes the caches catch up again', !isExact)
       if (isExact) return recordings.forEach((recording) => recording.returnTo(revision))
     }
+    throw serviceUnavailable(`the caches have no common revision after ${attemptsMax} lists`)
   }
 
   /** Empties the snapshot, and wakes `reader` if it has missed a change. */
