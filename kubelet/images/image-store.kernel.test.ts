@@ -162,6 +162,8 @@ t.test('what a failed deletion has left is deleted later, by the same process to
   await t.rejects(store.remove(image?.id ?? ''), /EROFS/)
   await t.rejects(store.removeLeftovers(), /EROFS/)
   t.equal(files.list(`${config.directory}/tmp`).length, 1)
+  const empty = Buffer.from(JSON.stringify({ rootfs: { type: 'layers', diff_ids: [] } }))
+  await t.resolves(store.add({ config: empty, layers: [], names: [] }), 'it does not hold up other images')
   isReadOnly = false
   await store.removeLeftovers()
   t.same(files.list(`${config.directory}/tmp`), [])

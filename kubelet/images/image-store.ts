@@ -208,7 +208,9 @@ export class ImageStore implements ImageService {
       )
     }
     const layers: string[] = []
-    await this.removeLeftovers()
+    await this.removeLeftovers().catch((error: unknown) =>
+      this.#options.log.warn('cannot delete temporary image files', { error: messageOf(error) }),
+    )
     for (const [index, archive] of options.layers.entries()) {
       const layer = await this.#unpack(archive, options.signal)
       const note = this.#notePath('synced', layer)
