@@ -254,8 +254,8 @@ t.test("a user's model and the faults of its run are on one page", { timeout }, 
 })
 
 t.test("a built-in controller's page shows what its watch had not delivered", { timeout }, async (t) => {
-  const items = [1n, 2n, 3n, 4n].map((seed) => ({
-    scenario: controllersLayer.scenarioOf(seed, 'deployments'),
+  const items = seeds.map(({ seed }) => ({
+    scenario: controllersLayer.scenarioOf(BigInt(seed), 'deployments'),
   }))
   await openPlanted('a-replicaset-trusts-its-cached-pods', items)
   t.match(

@@ -1,7 +1,6 @@
 /**
  * Runs scenarios one after the other in this process, and prints one `SeedResult` for each as a line of JSON.
- *
- *     node dist/harness/sim/worker.js <a Batch as JSON>
+ * The `Batch` is a line of JSON on standard input, because Linux limits an argument to 128 KiB.
  */
 import { startCounting } from '../../lib/platform/instrumentation/coverage.ts'
 import { watchParent } from '../../lib/platform/node/parent.ts'
@@ -98,5 +97,6 @@ async function runAll(batch: Batch): Promise<void> {
   }
 }
 
-watchParent(() => process.exit(1))
-await runAll(JSON.parse(process.argv[2] ?? '') as Batch) // unsafe: written by `runBatch`
+const line = await new Promise<string>((resolve) => watchParent(() => process.exit(1), resolve))
+process.stdin.unref()
+await runAll(JSON.parse(line) as Batch) // unsafe: written by `runBatch`

@@ -110,8 +110,8 @@ export async function runBatch(
   onOutcome: (outcome: SeedResult) => void,
 ): Promise<void> {
   if (signal?.aborted) return
-  const args = [...workerFlags, script, JSON.stringify(batch)]
-  const child = await processes.spawn({ command: node, args })
+  const child = await processes.spawn({ command: node, args: [...workerFlags, script] })
+  child.send?.(`${JSON.stringify(batch)}\n`)
   const kill = (): void => void child.kill('SIGKILL')
   if (signal?.aborted) kill()
   signal?.addEventListener('abort', kill)
