@@ -10,7 +10,7 @@ import { persistentVolumes } from '../../../lib/api/core/persistent-volume.ts'
 import { isPodActive, isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import { findUntoleratedTaint, isTaintTolerated, toleratesTaint } from '../../../lib/api/core/taints.ts'
-import { claimNamesOf } from '../../../lib/api/core/volume-claims.ts'
+import { claimNameOf, claimNamesOf } from '../../../lib/api/core/volume-claims.ts'
 import { findCondition, isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { deepEqual } from '../../../lib/api/meta/json.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
@@ -67,10 +67,14 @@ function reachesVolumes(objects: ObjectLog, pod: Persisted<Pod>, node: Node, at?
   })
 }
 
+/** See "a pod waits for a disowned ephemeral claim" in `transcripts/exemptions.txt`. */
 export function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolean {
-  return claimNamesOf(pod).every((name) => {
+  return (pod.spec?.volumes ?? []).every((volume) => {
+    const name = claimNameOf(pod, volume)
+    if (name === undefined) return true
     const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`)
-    return isLive(claim) && claim?.status?.phase === 'Bound'
+    if (!claim || (volume.ephemeral && controllerOf(claim)?.uid !== pod.metadata.uid)) return false
+    return isLive(claim) && claim.status?.phase === 'Bound'
   })
 }
 
