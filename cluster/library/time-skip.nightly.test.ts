@@ -4,18 +4,30 @@ import { completedJobs, dayMs, hourlyCronJob, livenessOf, minuteMs } from './tim
 
 t.setTimeout(900_000)
 
+async function cpuSecondsOf(work: () => Promise<void>): Promise<number> {
+  const start = process.cpuUsage()
+  await work()
+  const { user, system } = process.cpuUsage(start)
+  return (user + system) / 1e6
+}
+
 for (const manifests of [[], [hourlyCronJob]])
-  t.test(`a week with ${manifests.length} hourly CronJobs takes at most a CPU minute`, async (t) => {
-    await using cluster = await startCluster({ isolation: 'sim', manifests })
-    const jobs = await completedJobs(cluster)
-    await cluster.sleep(10_000)
-    const [before, start] = [await livenessOf(cluster), process.cpuUsage()]
-    await cluster.sleep(7 * dayMs)
-    const { user, system } = process.cpuUsage(start)
-    t.ok(user + system < 60e6, `${((user + system) / 1e6).toFixed(1)} s`)
-    t.equal(jobs.size, 168 * manifests.length)
-    t.same(await livenessOf(cluster), before)
-  })
+  t.test(
+    `a week with ${manifests.length} hourly CronJobs costs less than two hours that do not skip`,
+    async (t) => {
+      await using cluster = await startCluster({ isolation: 'sim', manifests })
+      const jobs = await completedJobs(cluster)
+      await cluster.sleep(10_000)
+      const before = await livenessOf(cluster)
+      const week = await cpuSecondsOf(() => cluster.sleep(7 * dayMs))
+      t.equal(jobs.size, 168 * manifests.length)
+      t.same(await livenessOf(cluster), before)
+      const tenMinutes = await cpuSecondsOf(async () => {
+        for (let minute = 0; minute < 10; minute += 1) await cluster.sleep(minuteMs)
+      })
+      t.ok(week < 12 * tenMinutes, `${week} s, and ${tenMinutes} s for ten minutes`)
+    },
+  )
 
 t.test('a run that skips has the Events of one that does not, at the same times', async (t) => {
   const container = { name: 'main', image: 'example:1' }
