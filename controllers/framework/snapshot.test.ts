@@ -7,7 +7,8 @@ import { Snapshot, type TrackedCache } from './snapshot.ts'
 function listingCaches(changeCount: number): TrackedCache<ApiObject>[] {
   let revision = 0
   return [0, 1].map(() => {
-    let [version, recorder] = [0, (_: CacheChange<ApiObject>) => {}]
+    let version = 0
+    let recorder: (change: CacheChange<ApiObject>) => void = () => {}
     const informer = {
       stale: { resourceVersion: () => `${version}` },
       record: (next: typeof recorder) => ((recorder = next), () => {}),
