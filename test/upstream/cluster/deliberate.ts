@@ -28,6 +28,15 @@ export const deliberate: readonly Deliberate[] = [
     explains: ({ key }) => key.endsWith(' events.OwnerRefUnknownKind'),
   },
   {
+    when: "An ephemeral volume's claim loses its owner",
+    kubernetes: 'It records no `FailedBinding` Event, because it reacts only to the deletion of a claim',
+    skedia: 'It records that Event, as it does for a claim that never belonged to the pod',
+    explains: ({ key, upstream }, history) =>
+      key.endsWith(' events.FailedBinding') &&
+      upstream === absent &&
+      /^apply PersistentVolumeClaim\S+ ownerReferences: null$/m.test(history),
+  },
+  {
     when: 'A terminating namespace still has pods',
     kubernetes:
       'It reports that all content is removed, and `ContentDeletionFailed` once the grace period is over',
