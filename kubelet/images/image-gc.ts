@@ -50,7 +50,7 @@ export async function runLeftoverRemoval(
     await sleep(pollingClock(clock), leftoversPeriodMs, signal)
     await images
       .removeLeftovers()
-      .catch((error: unknown) => log.warn('cannot delete temporary image files', { error: messageOf(error) }))
+      .catch((error: unknown) => log.warn('cannot list temporary image files', { error: messageOf(error) }))
   }
 }
 

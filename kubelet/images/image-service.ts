@@ -67,6 +67,9 @@ export interface ImageService {
   list(): Promise<readonly ImageSummary[]>
   /** Returns false, and keeps the image, if a container is using it. */
   remove(id: string): Promise<boolean>
-  /** Deletes what dead processes and failed deletions have left, which may be a half-unpacked layer. */
+  /**
+   * Deletes what dead processes and failed deletions have left, which may be a half-unpacked layer. A path
+   * that cannot be deleted is logged, and is tried again in the next call.
+   */
   removeLeftovers?(): Promise<void>
 }

@@ -160,7 +160,7 @@ t.test('what a failed deletion has left is deleted later, by the same process to
     isReadOnly ? Promise.reject(new Error('EROFS')) : processes.run(command)
   const store = openImageStore({ ...platform, processes: { ...processes, run } }, config)
   await t.rejects(store.remove(image?.id ?? ''), /EROFS/)
-  await t.rejects(store.removeLeftovers(), /EROFS/)
+  await store.removeLeftovers()
   t.equal(files.list(`${config.directory}/tmp`).length, 1)
   const empty = Buffer.from(JSON.stringify({ rootfs: { type: 'layers', diff_ids: [] } }))
   await t.resolves(store.add({ config: empty, layers: [], names: [] }), 'it does not hold up other images')
@@ -168,6 +168,25 @@ t.test('what a failed deletion has left is deleted later, by the same process to
   await store.removeLeftovers()
   t.same(files.list(`${config.directory}/tmp`), [])
 })
+
+t.test(
+  'a leftover that cannot be deleted holds up neither the others nor the removal of an image',
+  async (t) => {
+    const { directory, config } = setUp(t)
+    await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
+    const [image] = await loadImages(platform, config, { path: `${directory}/layout` })
+    const tmp = `${config.directory}/tmp`
+    const dead = `${process.ppid}-${(processes.find(process.ppid)?.startTicks ?? 0) + 1}`
+    for (const number of [1, 2, 3]) files.makeDirectory(`${tmp}/${dead}-${number}/content`)
+    const run: typeof processes.run = (command) =>
+      command.args?.includes(`${tmp}/${dead}-1`) ? Promise.reject(new Error('EPERM')) : processes.run(command)
+    const store = openImageStore({ ...platform, processes: { ...processes, run } }, config)
+    t.equal(await store.remove(image?.id ?? ''), true)
+    await store.removeLeftovers()
+    t.same(files.list(tmp), [`${dead}-1`])
+    t.same(files.list(`${config.directory}/layers`), [])
+  },
+)
 
 t.test('a damaged layer is rejected and leaves no files', async (t) => {
   const { directory, config } = setUp(t)

@@ -208,9 +208,7 @@ export class ImageStore implements ImageService {
       )
     }
     const layers: string[] = []
-    await this.removeLeftovers().catch((error: unknown) =>
-      this.#options.log.warn('cannot delete temporary image files', { error: messageOf(error) }),
-    )
+    await this.removeLeftovers()
     for (const [index, archive] of options.layers.entries()) {
       const layer = await this.#unpack(archive, options.signal)
       const note = this.#notePath('synced', layer)
@@ -264,9 +262,12 @@ export class ImageStore implements ImageService {
   }
 
   async removeLeftovers(): Promise<void> {
-    for (const path of [...this.#undeleted]) await this.#discard(path)
+    const { directory, log } = this.#options
+    const warn = (error: unknown): void =>
+      log.warn('cannot delete temporary image files', { error: messageOf(error) })
+    for (const path of [...this.#undeleted]) await this.#discard(path).catch(warn)
     for (const name of this.#leftovers())
-      await removeLargeTree(this.#options, this.#options.directory, 'tmp', name)
+      await removeLargeTree(this.#options, directory, 'tmp', name).catch(warn)
   }
 
   /** Deletes expired downloads. */
@@ -419,14 +420,16 @@ export class ImageStore implements ImageService {
 
   /** Renames all layers before the first `await`, so that no pull can use one that is about to be deleted. */
   async #removeLayers(layers: readonly string[]): Promise<void> {
+    const asides: string[] = []
     for (const layer of layers) {
       if (!this.#files.exists(layer)) continue
       const aside = this.temporaryPath()
       this.#files.rename(layer, aside)
+      asides.push(aside)
       this.#undeleted.add(aside)
       for (const kind of ['implied', 'synced'] as const) this.#files.remove(this.#notePath(kind, layer))
     }
-    await this.removeLeftovers()
+    for (const aside of asides) await this.#discard(aside)
   }
 
   #notePath(kind: 'implied' | 'synced', layer: string): string {
