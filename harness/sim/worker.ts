@@ -28,9 +28,9 @@ async function* itemsOf(work: Batch['work']): AsyncGenerator<{ item: Item; strat
     yield* work.items.map((item) => ({ item }))
     return
   }
-  const { layers, focus, wallMs = Infinity, cpuMs: cpuMsMax = Infinity } = work
+  const { layers, focus, wallMs = Infinity, cpuMs: cpuMsMax = Infinity, itemsMin = 0 } = work
   const strategy = focus ? new FocusedSearch(work, focus, aims) : broadSearch(work, aims)
-  const runsMin = focus ? 1 : layers.length
+  const runsMin = Math.max(itemsMin, focus ? 1 : layers.length)
   for (let runs = 0; runs < runsMin || (cpuMs() < cpuMsMax && process.uptime() * 1000 < wallMs); runs += 1)
     yield { item: await strategy.next(), strategy }
 }

@@ -15,8 +15,11 @@ export interface Hunt {
   readonly caught: SeedResult['run']
 }
 
+/** A seed of `life` takes so long that a slow machine would run too few to draw its rarer events. */
+const defaultBudget = { cpuMs: 300_000, itemsMin: 40 }
+
 /**
- * `seconds` is CPU time, so the number of seeds hardly depends on machine load.
+ * `seconds` replaces the default budget. It is CPU time, so the number of seeds hardly depends on the load.
  * @throws if the failing seed also fails in the same build without the bug
  */
 export async function hunt(
@@ -25,10 +28,11 @@ export async function hunt(
     seconds,
     shrinks,
     base = 1,
-  }: { readonly seconds: number; readonly shrinks: boolean; readonly base?: number },
+  }: { readonly seconds?: number | undefined; readonly shrinks: boolean; readonly base?: number },
 ): Promise<Hunt> {
   const layers = bug.layers.map((name) => ({ name, base: String(base), stride: 1 }))
-  const outcomes = await runWith(bug, { layers, workload: bug.workload, cpuMs: seconds * 1000 }, shrinks)
+  const budget = seconds === undefined ? defaultBudget : { cpuMs: seconds * 1000 }
+  const outcomes = await runWith(bug, { layers, workload: bug.workload, ...budget }, shrinks)
   const failed = outcomes.find(({ result }) => result === 'violated')
   if (failed?.run) {
     const items = [{ scenario: failed.run.scenario }]

@@ -12,7 +12,7 @@ import type { Bug } from '../../harness/sim/search/patch.ts'
 const usage = `usage: npm run planted -- [--seconds S] [--base N] [--jobs J] [--quick] [--write] [PATTERN…]
 
   PATTERN    only the bugs whose name or file contains it
-  --seconds  CPU time for each bug (default 300)
+  --seconds  CPU time for each bug (default 300, and at least 40 seeds)
   --base     the first seed (default 1)
   --jobs     bugs to test in parallel (default 2)
   --quick    skip shrinking, which takes longer than detection
@@ -21,7 +21,7 @@ const usage = `usage: npm run planted -- [--seconds S] [--base N] [--jobs J] [--
 
 interface Options {
   readonly chosen: readonly Bug[]
-  readonly seconds: number
+  readonly seconds: number | undefined
   readonly base: number
   readonly jobs: number
   readonly shrinks: boolean
@@ -35,7 +35,7 @@ function parseOptions(): Options {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      seconds: { type: 'string', default: '300' },
+      seconds: { type: 'string' },
       base: { type: 'string', default: '1' },
       jobs: { type: 'string', default: '2' },
       quick: { type: 'boolean', default: false },
@@ -43,7 +43,7 @@ function parseOptions(): Options {
     },
   })
   for (const flag of ['seconds', 'base', 'jobs'] as const)
-    if (!/^[1-9]\d{0,4}$/.test(values[flag]))
+    if (values[flag] !== undefined && !/^[1-9]\d{0,4}$/.test(values[flag]))
       throw new Error(`--${flag} must be from 1 to 99999, found "${values[flag]}"`)
   const matches = positionals.flatMap((pattern) => {
     const found = bugs.filter(({ name, file }) => name.includes(pattern) || file.includes(pattern))
@@ -52,7 +52,7 @@ function parseOptions(): Options {
   })
   return {
     chosen: matches.length > 0 ? [...new Set(matches)] : bugs,
-    seconds: Number(values.seconds),
+    seconds: values.seconds === undefined ? undefined : Number(values.seconds),
     base: Number(values.base),
     jobs: Number(values.jobs),
     shrinks: !values.quick,

@@ -6,8 +6,12 @@ import { hunt } from './hunt.ts'
 t.setTimeout(7_000_000)
 
 for (const bug of bugs) {
-  t.test(`the simulation notices that ${bug.name.replaceAll('-', ' ')}`, { timeout: 900_000 }, async (t) => {
-    const found = await hunt(bug, { seconds: 300, shrinks: false })
-    t.ok(found.caught, `${found.seeds} seeds in ${found.seconds} s`)
-  })
+  t.test(
+    `the simulation notices that ${bug.name.replaceAll('-', ' ')}`,
+    { timeout: 1_800_000 },
+    async (t) => {
+      const found = await hunt(bug, { shrinks: false })
+      t.ok(found.caught, `${found.seeds} seeds in ${found.seconds} s`)
+    },
+  )
 }

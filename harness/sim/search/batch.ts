@@ -17,6 +17,8 @@ export interface Search {
   /** Both count from the start of the process. No seed starts after either has passed. */
   readonly wallMs?: number
   readonly cpuMs?: number
+  /** This many items run however long they take, which does not depend on the speed of the machine. */
+  readonly itemsMin?: number
   /** Divides the time by the hits of probes instead. The worker must come from `buildFocused`. */
   readonly focus?: Focus
 }
