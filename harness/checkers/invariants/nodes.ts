@@ -17,7 +17,7 @@ import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import type { Persisted } from '../../../lib/api/persisted.ts'
 import { podDisruptionBudgets } from '../../../lib/api/policy/pod-disruption-budget.ts'
 import { resourceClaims } from '../../../lib/api/resource/resource-claim.ts'
-import type { Node, Pod, Taint } from '../../../lib/api/types.ts'
+import type { Lease, Node, Pod, Taint } from '../../../lib/api/types.ts'
 import { keyOf } from '../../../lib/client/index.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { outOfServiceTaint, protectedApp, silentZone, zoneLabel } from './workload-names.ts'
@@ -201,6 +201,9 @@ const userTaints = ({ spec }: Node): readonly Taint[] =>
   (spec?.taints ?? []).filter(({ key }) => !key.startsWith('node.kubernetes.io/'))
 const hasTaint = ({ spec }: Node, name: string): boolean =>
   Boolean(spec?.taints?.some(({ key }) => key === `node.kubernetes.io/${name}`))
+/** Only a new `renewTime` is a heartbeat. Another edit of the Lease, or its deletion, is not. */
+const isRenewal = ({ before, after }: ObjectChange<Lease>): boolean =>
+  after !== undefined && after.spec?.renewTime !== before?.spec?.renewTime
 /** The grace period of 50 s, less the rounding of clocks. */
 const silenceMsMin = 49_000
 
@@ -276,7 +279,7 @@ export const nodeLifecycleInvariant: Invariant = {
     ),
     onUpdate(nodes, (before, after, view, { key, atMs }) => {
       const renewals = [
-        ...view.objects.history(leases, `kube-node-lease/${key}`),
+        ...view.objects.history(leases, `kube-node-lease/${key}`).filter(isRenewal),
         ...view.objects.history(nodes, key).slice(0, 1),
       ]
       const lastSeenMs = Math.max(
