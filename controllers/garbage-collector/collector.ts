@@ -2,12 +2,12 @@
 import { findKindByGvk } from '../../lib/api/catalog.ts'
 import type { Resource } from '../../lib/api/kind.ts'
 import { parseApiVersion } from '../../lib/api/meta/owner.ts'
-import type { OwnerReference } from '../../lib/api/types.ts'
 import type { WorkQueue } from '../../lib/client/index.ts'
 import type { ControllerEnvironment } from '../framework/controller.ts'
 import type { AbsentOwners } from './absent-owners.ts'
 import type { FoundKinds } from './found-kinds.ts'
 import type { GraphNode, Identity, OwnerGraph } from './graph.ts'
+import type { References } from './listed-references.ts'
 import type { Dependents } from './live-reads.ts'
 import type { OrphanedOwners } from './orphaned-owners.ts'
 
@@ -21,10 +21,7 @@ export interface Collector {
   /** The owners in foreground deletion for which the graph has every kind that existed when that began. */
   readonly covered: WeakSet<GraphNode>
   readonly listDependents: (namespace: string | undefined) => Promise<Dependents>
-  /**
-   * Lists the owner references in the custom and aggregated kinds, whose watches cannot catch up on request.
-   */
-  readonly listReferences: (namespace: string | undefined) => Promise<readonly OwnerReference[]>
+  readonly listReferences: (namespace: string | undefined) => Promise<References>
 }
 
 /** The discovery interval, as upstream. A change of a CRD or an APIService also causes a discovery. */

@@ -42,14 +42,8 @@ import {
   OwnerGraph,
   ownerIdentity,
 } from './graph.ts'
-import {
-  collectedKinds,
-  isCommon,
-  isObjectNotFound,
-  listDependents,
-  listReferences,
-  readLive,
-} from './live-reads.ts'
+import { referenceLister } from './listed-references.ts'
+import { collectedKinds, isCommon, isObjectNotFound, listDependents, readLive } from './live-reads.ts'
 import { OrphanedOwners } from './orphaned-owners.ts'
 import { type Collector, discoveryMs, kindOf, warn } from './collector.ts'
 import { removeFinalizer, removeOwners, type Target, unblockOwners } from './metadata-patches.ts'
@@ -64,7 +58,7 @@ const cachedKinds = collectedKinds(commonKinds).map((kind) => ({
 const workers = 20
 /** The delay of a second discovery, because another apiserver may serve a new kind later. */
 const rediscoveryMs = 2000
-/** Retries after a live read finds an object that the graph lacks, whose deletion may go unseen too. */
+/** Retries after a live read fails, or finds an object that the graph lacks, whose deletion may go unseen too. */
 const afterGraphMiss: ReconcileResult = { requeueAfterMs: 5000 }
 
 export const garbageCollectorController: Controller = {
@@ -107,7 +101,7 @@ export const garbageCollectorController: Controller = {
       orphaned: new OrphanedOwners(setup.client),
       covered: new WeakSet(),
       listDependents: coalesceReads((namespace) => listDependents(setup.client, namespace)),
-      listReferences: coalesceReads((namespace) => listReferences(setup.client, namespace, found.listed())),
+      listReferences: referenceLister(setup, () => found.listed()),
       deletions: queueFor('garbage-collector-delete', collect),
       orphans: queueFor('garbage-collector-orphan', orphan),
     }
@@ -172,9 +166,10 @@ async function collect(
   const isCascading = owners.some(({ state }) => state === 'waiting')
   if (isCascading && action.type === 'delete' && action.policy !== 'Foreground') {
     if (!confirmGraph(context)) return
-    const references = await collector.listReferences(identity.namespace)
+    const { references, wait } = await collector.listReferences(identity.namespace)
     if (references.some((each) => each.uid === uid))
       action = decide({ live, owners, dependents: [{ isWaiting: false }] })
+    else if (wait) return { ...afterGraphMiss, wait }
   }
   const confirmed = action.type === 'none' ? undefined : context.confirm()
   if (confirmed) await execute(confirmed, { kind, live }, action)
@@ -284,8 +279,9 @@ async function finishForeground(
   if (blocking.length > 0 || !finalizers.includes(foregroundFinalizer)) return
   const confirmed = confirmGraph(context)
   if (!confirmed) return
-  const references = await collector.listReferences(node.identity.namespace)
-  if (references.some((each) => each.uid === uid && each.blockOwnerDeletion)) return afterGraphMiss
+  const { references, wait } = await collector.listReferences(node.identity.namespace)
+  if (wait || references.some((each) => each.uid === uid && each.blockOwnerDeletion))
+    return { ...afterGraphMiss, wait }
   // Another finalizer may keep the owner, which then looks solid again. So the dependents that do not block
   // get one attempt first. They are queued too, which repeats an attempt that fails.
   const others =

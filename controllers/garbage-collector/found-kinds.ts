@@ -20,7 +20,7 @@ import type { Identity } from './graph.ts'
 import { isCollectable } from './live-reads.ts'
 
 /** As upstream: after this long, a kind that cannot be listed no longer delays foreground deletions. */
-const syncMsMax = 30_000
+export const syncMsMax = 30_000
 
 export interface ObjectSink {
   put(object: Persisted<ApiObject>): void
@@ -184,6 +184,6 @@ function targetOf(sink: ObjectSink, onListed: () => void): ReflectorTarget<Persi
   }
 }
 
-function nameOf({ group, kind }: Resource): string {
+export function nameOf({ group, kind }: Resource): string {
   return `${kind}.${group}`
 }

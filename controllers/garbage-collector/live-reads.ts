@@ -5,7 +5,6 @@ import { commonKinds, findKind } from '../../lib/api/catalog.ts'
 import type { Kind, KubeObject, Resource } from '../../lib/api/kind.ts'
 import { ApiError, isNotFound, serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
-import type { OwnerReference } from '../../lib/api/types.ts'
 import { listAll } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
@@ -91,24 +90,6 @@ export async function listDependents(
   })
   if (errors.length > 0) throw errors[0]
   return { byOwner, unreadable }
-}
-
-/** The references of these kinds' objects to other objects. An unreadable kind has none. */
-export async function listReferences(
-  client: ReadClient,
-  namespace: string | undefined,
-  kinds: readonly Resource[],
-): Promise<readonly OwnerReference[]> {
-  const references: OwnerReference[] = []
-  await inBatches(
-    kinds.filter(({ namespaced }) => namespaced || namespace === undefined),
-    async (kind) => {
-      const { items } = await listAll(client.resource(kind, namespace), { isMetadataOnly: true })
-      for (const { metadata } of items)
-        references.push(...(metadata.ownerReferences ?? []).filter(({ uid }) => uid !== metadata.uid))
-    },
-  )
-  return references
 }
 
 export function isCommon({ group, resource }: Resource): boolean {

@@ -134,6 +134,35 @@ t.test('a kind that stays unreadable holds up only foreground deletions, for 30 
   t.same(waitsOf(world), [])
 })
 
+for (const depth of ['a dependent', "a dependent's dependent"])
+  t.test(`a failed list does not prove that ${depth} is absent, even long after an outage`, async (t) => {
+    const world = await started()
+    const { api } = world
+    const brokenWatch = failing(/\/widgets\?watch/)
+    api.serve = brokenWatch
+    define(world)
+    await world.run(3000)
+
+    api.serve = failing(/\/widgets\?/)
+    put(world, maps, 'alone')
+    api.delete(maps, 'default', 'alone', { propagationPolicy: 'Foreground' })
+    await world.run(25_000)
+    t.match(waitsOf(world), [/waits up to 30 s for a list of Widget.example.com: .*broken/])
+    await world.until(() => api.all(maps).length === 0, 'the end of the wait', 11_000)
+    await world.run(60_000)
+
+    const owner = put(world, maps, 'owner')
+    put(world, widgets, 'child', depth === 'a dependent' ? owner : put(world, maps, 'middle', owner))
+    const count = api.all(maps).length
+    api.delete(maps, 'default', 'owner', { propagationPolicy: 'Foreground' })
+    await world.run(10_000)
+    t.equal(api.all(maps).length, count)
+    api.serve = () => undefined
+    await world.until(() => api.all(maps).length === 0, 'the deletion', 60_000)
+    t.same(api.all(widgets), [])
+    t.same(waitsOf(world), [])
+  })
+
 for (const isKnown of [false, true])
   t.test(
     `orphaning ${isKnown ? 'waits for a known' : 'does not wait for an unseen'} dependent in an unavailable API, and a later leader keeps it`,

@@ -71,6 +71,7 @@ export const criticalFiles: readonly string[] = [
   'controllers/framework/snapshot.ts',
   'controllers/garbage-collector/controller.ts',
   'controllers/garbage-collector/decide.ts',
+  'controllers/garbage-collector/listed-references.ts',
   'controllers/garbage-collector/live-reads.ts',
   'controllers/garbage-collector/orphaning.ts',
   'controllers/job/controller.ts',
