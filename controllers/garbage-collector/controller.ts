@@ -58,7 +58,7 @@ const cachedKinds = collectedKinds(commonKinds).map((kind) => ({
 const workers = 20
 /** The delay of a second discovery, because another apiserver may serve a new kind later. */
 const rediscoveryMs = 2000
-/** Retries after a live read fails, or finds an object that the graph lacks, whose deletion may go unseen too. */
+/** Retries after a failed list, or a live read of an object that the graph lacks and may never see. */
 const afterGraphMiss: ReconcileResult = { requeueAfterMs: 5000 }
 
 export const garbageCollectorController: Controller = {
