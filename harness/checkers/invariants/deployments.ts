@@ -105,8 +105,11 @@ function scalingProblem(view: View, set: ReplicaSet, previous: ReplicaSet | unde
   const updated = ownedBy(view.all(replicaSets, namespace), uid).filter(
     (each) => wantedImage(each) === wantedImage(deployment),
   )
-  const available =
-    sum(old.map(replicasOf)) + Math.max(0, ...updated.map(({ status }) => status?.availableReplicas ?? 0))
+  // Only one set with the wanted template is current. An adopted twin counts as old (kubernetes#40415).
+  const availableWith = ({ metadata, status }: ReplicaSet): number =>
+    sum(sets.filter((each) => each.metadata.uid !== metadata.uid).map(replicasOf)) +
+    (status?.availableReplicas ?? 0)
+  const available = Math.max(sum(old.map(replicasOf)), ...updated.map(availableWith))
   const needed = minAvailableOf(deployment)
   const isOld = wantedImage(set) !== wantedImage(deployment)
   return unless(
