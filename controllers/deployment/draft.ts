@@ -186,7 +186,7 @@ export function replaceSet(draft: Draft, previous: ReplicaSet, next: ReplicaSet)
 
 /**
  * Scales a ReplicaSet and updates its annotations. Returns true if the count changes. Repeated calls for one
- * ReplicaSet are merged into one action.
+ * ReplicaSet are merged into one action, in the place of the last.
  */
 export function scale(draft: Draft, set: ReplicaSet, replicas: number): boolean {
   const annotations = replicaAnnotations(draft.deployment)
@@ -206,11 +206,12 @@ export function scale(draft: Draft, set: ReplicaSet, replicas: number): boolean 
   const earlier = draft.actions[pending]
   if (earlier?.type === 'update-replica-set') {
     const from = earlier.scaled?.from ?? scaled.from
-    draft.actions[pending] = {
+    draft.actions.splice(pending, 1)
+    draft.actions.push({
       ...earlier,
       replicaSet: next,
       scaled: isSized ? earlier.scaled : { from, to: replicas },
-    }
+    })
   } else {
     draft.actions.push({ type: 'update-replica-set', replicaSet: next, scaled: isSized ? undefined : scaled })
   }

@@ -4,7 +4,7 @@ import { findCondition } from '../../lib/api/meta/conditions.ts'
 import type { Deployment, DeploymentSpec } from '../../lib/api/types.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { deploymentOf, epochMs } from '../testing/objects.ts'
-import { fenceposts, sizeOf } from './draft.ts'
+import { desiredReplicasAnnotation, fenceposts, maxReplicasAnnotation, sizeOf } from './draft.ts'
 import { DeploymentModel } from './deployment.fixture.ts'
 import { planDeployment } from './plan.ts'
 import { isComplete } from './status.ts'
@@ -224,6 +224,34 @@ t.test('proportional scaling totals exactly replicas plus surge, despite roundin
       const wanted = replicas === 0 ? 0 : replicas + maxSurge
       const isUnscaled = replicas === a + b + c - 3
       if (!isUnscaled && total !== wanted) throw new Error(`${JSON.stringify(model.sizes())} for ${wanted}`)
+    }),
+    { numRuns: runs(300) },
+  )
+  t.pass('300 scales')
+  t.end()
+})
+
+t.test('no write of proportional scaling exceeds maxSurge, whatever sizes the sets record', (t) => {
+  const size = fc.integer({ min: 1, max: 8 })
+  const triple = fc.tuple(size, size, size)
+  fc.assert(
+    fc.property(triple, triple, size, ([a, b, c], recorded, replicas) => {
+      const model = midway(replicas, { 'web:1': [a, 0], 'web:2': [b, 0], 'web:3': [c, 0] })
+      // Without its revision, the new set needs a write before the scaling, as an adopted one does.
+      model.replicaSets = model.replicaSets.map((set, index) => {
+        const annotations = {
+          [desiredReplicasAnnotation]: '100',
+          [maxReplicasAnnotation]: `${recorded[index]}`,
+        }
+        return { ...set, metadata: { ...set.metadata, annotations } }
+      })
+      model.planOnce()
+      let total = a + b + c
+      for (const action of model.lastPlan?.actions ?? []) {
+        const { from = 0, to = 0 } = (action.type === 'update-replica-set' && action.scaled) || {}
+        total += to - from
+        if (to > from && total > replicas + 3) throw new Error(`${total} pods for ${replicas} + 3`)
+      }
     }),
     { numRuns: runs(300) },
   )

@@ -72,10 +72,16 @@ function scaleInProportion(draft: Draft): void {
     added += share
     return sizeOf(set) + share
   })
-  for (const [index, set] of sorted.entries()) {
+  const steps = sorted.map((set, index) => {
     const rest = index === 0 && toAdd !== 0 ? toAdd - added : 0
-    scale(draft, set, Math.max((sizes[index] ?? 0) + rest, 0))
-  }
+    return { set, size: Math.max((sizes[index] ?? 0) + rest, 0) }
+  })
+  // Rounding, or the annotations of an adopted set, can give shares of both signs. Unlike in Kubernetes,
+  // a set grows only after the others have made room, so that no write exceeds maxSurge.
+  const growing = steps.filter(({ set, size }) => size > sizeOf(set))
+  const hasRoom = steps.reduce((total, { size }) => total + size, 0) <= sizeMax
+  for (const step of steps) if (!growing.includes(step)) scale(draft, step.set, step.size)
+  for (const { set, size } of growing) scale(draft, set, hasRoom ? size : sizeOf(set))
 }
 
 /** This ReplicaSet's share of `toAdd`, which may be negative, limited to what remains. */
