@@ -67,6 +67,26 @@ void t.test('pods are popped by priority, then in arrival order', (t) => {
   t.end()
 })
 
+for (const [what, status, attempts] of [
+  ['a nomination', { nominatedNodeName: 'n1' }, 2],
+  ['an error', { conditions: [{ type: 'PodScheduled', status: 'False', reason: 'SchedulerError' }] }, 2],
+  [
+    'a rejection',
+    { conditions: [{ type: 'PodScheduled', status: 'False', reason: 'Unschedulable' }] },
+    undefined,
+  ],
+] as const)
+  void t.test(`a rejected pod whose status shows ${what} late is ${attempts ? '' : 'not '}retried`, (t) => {
+    const { queue, clock } = setup()
+    const cached = info({ name: 'a' })
+    queue.add(cached)
+    queue.requeue(popped(queue), cached, byNode)
+    queue.update(cached, podInfoOf({ ...cached.pod, status }))
+    clock.advance(10_000)
+    t.equal(queue.pop()?.attempts, attempts)
+    t.end()
+  })
+
 void t.test('a rejected pod waits for a change that its plugin registered for', (t) => {
   const { queue } = setup()
   queue.add(info({ name: 'a' }))

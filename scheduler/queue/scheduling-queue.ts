@@ -17,6 +17,7 @@
  *
  * Source: `pkg/scheduler/backend/queue`, KEP-4247.
  */
+import { findCondition } from '../../lib/api/meta/conditions.ts'
 import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import { type PodInfo } from '../cache/pod-info.ts'
@@ -136,6 +137,8 @@ export class SchedulingQueue {
       if (nominated !== (this.nominator.nodeOf(next.uid) ?? '')) this.retry(next.uid)
       this.nominator.nominate(next, nominated)
     }
+    // The same holds for an error, since a pod whose last attempt ended in one is not in `unschedulable`.
+    if (reportsError(next) && !reportsError(previous)) this.retry(next.uid)
     if (this.#inFlight.has(next.uid)) {
       for (const change of changes) this.#inFlight.record(change, next.uid)
       return
@@ -385,4 +388,8 @@ export class SchedulingQueue {
   #nowMs(): number {
     return this.#options.clock.monotonicMs()
   }
+}
+
+function reportsError({ pod }: PodInfo): boolean {
+  return findCondition(pod.status?.conditions, 'PodScheduled')?.reason === 'SchedulerError'
 }
