@@ -3,6 +3,7 @@
  * API and on real apiservers.
  */
 import { leases } from '../../../../lib/api/coordination/lease.ts'
+import { pods } from '../../../../lib/api/core/pod.ts'
 import { resourceQuotas } from '../../../../lib/api/core/resource-quota.ts'
 import { fieldOf, isArray } from '../../../../lib/api/meta/json.ts'
 import type { ApiClient } from '../../../../lib/client/index.ts'
@@ -35,6 +36,8 @@ import { ModelProxy } from './model-proxy.ts'
 
 /** The cluster is quiet after this long without a change. It exceeds any workload's `minReadySeconds`. */
 const quietMs = 1500
+/** The default `podMaxBackoffSeconds`. A scheduler corrects a nomination only at the pod's next attempt. */
+const schedulerBackoffMsMax = 10_000
 /** Ends a run in which components keep undoing each other's work, which could take hours to simulate. */
 const changesMax = 5000
 /** The shortest certificate that the API accepts: two empty sequences and a signature. */
@@ -149,11 +152,15 @@ export class Cluster {
     const simulation = this.#simulation
     const { objects, faults } = this.#options
     await this.#playback.converge(() => {
+      const isNominated = objects
+        .list(pods)
+        .some(({ spec, status }) => !spec?.nodeName && status?.nominatedNodeName)
+      const waitMs = quietMs + (isNominated ? schedulerBackoffMsMax : 0)
       // Wait until the faults' delays are over. A component that waits for a lost response is quiet but not
       // done.
-      if (simulation.world.nowMs < faults.recoveredMs() + quietMs) return 'a fault still has effects'
+      if (simulation.world.nowMs < faults.recoveredMs() + waitMs) return 'a fault still has effects'
       const last = objects.changes.findLast(isSignificant)
-      const isQuiet = !last || simulation.world.nowMs - last.atMs > quietMs
+      const isQuiet = !last || simulation.world.nowMs - last.atMs > waitMs
       return isQuiet ? this.#containers.findMismatch() : `${last.kind.kind} ${last.key} keeps changing`
     })
     objects.onChange((change) => {
