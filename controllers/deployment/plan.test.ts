@@ -234,6 +234,7 @@ t.test('proportional scaling totals exactly replicas plus surge, despite roundin
 t.test('no write of proportional scaling exceeds maxSurge, whatever sizes the sets record', (t) => {
   const size = fc.integer({ min: 1, max: 8 })
   const triple = fc.tuple(size, size, size)
+  let growths = 0
   fc.assert(
     fc.property(triple, triple, size, ([a, b, c], recorded, replicas) => {
       const model = midway(replicas, { 'web:1': [a, 0], 'web:2': [b, 0], 'web:3': [c, 0] })
@@ -250,12 +251,14 @@ t.test('no write of proportional scaling exceeds maxSurge, whatever sizes the se
       for (const action of model.lastPlan?.actions ?? []) {
         const { from = 0, to = 0 } = (action.type === 'update-replica-set' && action.scaled) || {}
         total += to - from
-        if (to > from && total > replicas + 3) throw new Error(`${total} pods for ${replicas} + 3`)
+        if (to <= from) continue
+        growths += 1
+        if (total > replicas + 3) throw new Error(`${total} pods for ${replicas} + 3`)
       }
     }),
     { numRuns: runs(300) },
   )
-  t.pass('300 scales')
+  t.ok(growths > 0, 'some plans scale a set up')
   t.end()
 })
 

@@ -94,6 +94,13 @@ export const deliberate: readonly Deliberate[] = [
       history.includes('refuse update resourceclaims/status'),
   },
   {
+    when: "A Deployment is scaled during a rollout, and one ReplicaSet's share grows while another's shrinks",
+    kubernetes: 'It scales the largest first, which can exceed `maxSurge`',
+    skedia: 'It scales down first, and scales up only within `maxSurge`',
+    explains: ({ key }, history) =>
+      /^(Pod|ReplicaSet)\//.test(key) && /\/max-replicas: .*\napply Deployment/.test(history),
+  },
+  {
     when: 'A StatefulSet is deleted in the foreground',
     kubernetes: 'It recreates the ControllerRevision that the garbage collector has deleted',
     skedia: 'It does not recreate the revision, because that only delays the deletion',
