@@ -24,6 +24,9 @@ t.test('only a changed Lease counts as a heartbeat', (t) => {
   t.notOk(isUnresponsive(node, same, graceMs))
   t.ok(isUnresponsive(node, same, graceMs + 1))
   t.equal(nextHealth(same, { node, lease: lease('b'), monotonicMs: 40_000 }).seenMs, 40_000)
+  const deleted = nextHealth(same, { node, lease: undefined, monotonicMs: 40_000 })
+  t.equal(deleted.seenMs, same.seenMs, 'the deletion of a Lease is no heartbeat')
+  t.equal(nextHealth(deleted, { node, lease: lease('b'), monotonicMs: 45_000 }).seenMs, 45_000)
   const fresh = { ...node, status: {} }
   t.notOk(isUnresponsive(fresh, same, startupGraceMs))
   t.end()

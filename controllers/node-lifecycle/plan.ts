@@ -37,7 +37,7 @@ export function nextHealth(
   observed: { readonly node: Node; readonly lease: Lease | undefined; readonly monotonicMs: number },
 ): NodeHealth {
   const heartbeat = readyCondition(observed.node)?.lastHeartbeatTime
-  const renewal = observed.lease?.spec?.renewTime
+  const renewal = observed.lease?.spec?.renewTime ?? previous?.renewal
   const isAlive = !previous || heartbeat !== previous.heartbeat || renewal !== previous.renewal
   return { seenMs: isAlive ? observed.monotonicMs : previous.seenMs, heartbeat, renewal }
 }
