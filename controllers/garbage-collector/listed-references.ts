@@ -2,7 +2,7 @@
  * Lists the owner references in the custom and aggregated kinds, whose watches cannot catch up on request.
  *
  * A failed list proves no absence. But one broken API must not stop every foreground deletion, so a kind
- * whose lists have all failed for 30 s is left to its watch, on which Kubernetes always relies.
+ * whose lists in a namespace have all failed for 30 s is left to its watch, on which Kubernetes always relies.
  */
 import type { Resource } from '../../lib/api/kind.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'
@@ -19,9 +19,10 @@ export interface References {
   readonly wait?: string
 }
 
-/** Consecutive failed lists of a kind. */
+/** The kinds that failed in the latest lists of a namespace. */
 interface Outage {
-  readonly firstMs: number
+  /** When each kind's consecutive failures began. */
+  readonly sinceMs: ReadonlyMap<string, number>
   readonly lastMs: number
 }
 
@@ -30,27 +31,31 @@ export function referenceLister(
   { client, platform: { clock } }: ControllerEnvironment,
   kinds: () => readonly Resource[],
 ): (namespace: string | undefined) => Promise<References> {
-  const outages = new WeakMap<Resource, Outage>()
+  const outages = new Map<string | undefined, Outage>()
   return coalesceReads(async (namespace): Promise<References> => {
+    // A failure after a long pause says nothing about the time between.
+    for (const [key, { lastMs }] of outages)
+      if (clock.monotonicMs() - lastMs >= syncMsMax) outages.delete(key)
+    const earlier = outages.get(namespace)?.sinceMs
+    const sinceMs = new Map<string, number>()
     const references: OwnerReference[] = []
     let wait: string | undefined
     const listed = kinds().filter(({ namespaced }) => namespaced || namespace === undefined)
     await inBatches(listed, async (kind) => {
-      const startMs = clock.monotonicMs()
       try {
         const { items } = await listAll(client.resource(kind, namespace), { isMetadataOnly: true })
         for (const { metadata } of items)
           references.push(...(metadata.ownerReferences ?? []).filter(({ uid }) => uid !== metadata.uid))
-        outages.delete(kind)
       } catch (error) {
-        const [earlier, lastMs] = [outages.get(kind), clock.monotonicMs()]
-        // A failure after a long pause says nothing about the time between.
-        const firstMs = earlier && startMs - earlier.lastMs < syncMsMax ? earlier.firstMs : lastMs
-        outages.set(kind, { firstMs, lastMs })
-        if (lastMs - firstMs < syncMsMax)
-          wait = `a foreground deletion waits up to 30 s for a list of ${nameOf(kind)}: ${messageOf(error)}`
+        const [name, nowMs] = [nameOf(kind), clock.monotonicMs()]
+        const firstMs = earlier?.get(name) ?? nowMs
+        sinceMs.set(name, firstMs)
+        if (nowMs - firstMs < syncMsMax)
+          wait = `a foreground deletion waits up to 30 s for a list of ${name}: ${messageOf(error)}`
       }
     })
+    if (sinceMs.size > 0) outages.set(namespace, { sinceMs, lastMs: clock.monotonicMs() })
+    else outages.delete(namespace)
     return wait === undefined ? { references } : { references, wait }
   })
 }

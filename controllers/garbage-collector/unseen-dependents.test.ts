@@ -134,6 +134,25 @@ t.test('a kind that stays unreadable holds up only foreground deletions, for 30 
   t.same(waitsOf(world), [])
 })
 
+t.test('lists that succeed in other namespaces do not prolong the wait in a broken one', async (t) => {
+  const world = await started()
+  const { api } = world
+  define(world)
+  api.set(namespaces, { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'healthy' } })
+  await world.run(3000)
+  api.serve = failing(/\/default\/widgets\?/)
+  put(world, maps, 'owner')
+  api.delete(maps, 'default', 'owner', { propagationPolicy: 'Foreground' })
+  for (let seconds = 4; seconds <= 40; seconds += 4) {
+    api.set(maps, { apiVersion: 'v1', kind: 'ConfigMap', metadata: { namespace: 'healthy', name: 'other' } })
+    api.delete(maps, 'healthy', 'other', { propagationPolicy: 'Foreground' })
+    await world.run(4000)
+    t.notOk(api.get(maps, 'healthy', 'other'))
+    if (seconds < 30) t.ok(api.get(maps, 'default', 'owner'))
+  }
+  t.notOk(api.get(maps, 'default', 'owner'))
+})
+
 for (const depth of ['a dependent', "a dependent's dependent"])
   t.test(`a failed list does not prove that ${depth} is absent, even long after an outage`, async (t) => {
     const world = await started()
