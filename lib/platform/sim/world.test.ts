@@ -100,6 +100,21 @@ t.test(
   },
 )
 
+t.test('a machine without power refuses no connection until it boots', async (t) => {
+  const { world, server, client } = await echoWorld(1n)
+  world.cutPower(server.machine)
+  const codes: unknown[] = []
+  for (const timeoutMs of [1000, 5000])
+    client.platform.network
+      .dialFrames({ address: { host: 'a', port: 1 }, tls, frameBytesMax, timeoutMs })
+      .catch(({ code }) => codes.push(code))
+  await world.run(2000)
+  t.same(codes, ['ETIMEDOUT'])
+  world.startProcess({ name: 'a', machine: server.machine })
+  await world.run(10)
+  t.same(codes, ['ETIMEDOUT', 'ECONNREFUSED'])
+})
+
 t.test('a paused process does nothing, then everything that piled up, in order', async (t) => {
   const { world, server, connection, received } = await echoWorld(1n)
   world.pause(server)

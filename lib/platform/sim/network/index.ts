@@ -45,6 +45,8 @@ export class SimNetwork {
   readonly #ends = new Set<SimEnd>()
   readonly #datagrams: SimDatagrams
   readonly #hostsDown = new Set<string>()
+  /** The far ends of connections that were opened to a host without power. */
+  readonly #unanswered = new WeakSet<SimEnd>()
   readonly #onError: (error: unknown, owner: EventOwner) => void
   #nextPort = 30_000
 
@@ -80,10 +82,11 @@ export class SimNetwork {
     for (const end of this.#ends) if (end.owner === owner) this.#ends.delete(end)
   }
 
-  /** A host without power sends nothing, not even resets. */
+  /** A host without power sends nothing, not even resets. When it boots, it refuses those who still dial it. */
   setHostUp(host: string, isUp: boolean): void {
-    if (isUp) this.#hostsDown.delete(host)
-    else this.#hostsDown.add(host)
+    if (!isUp) this.#hostsDown.add(host)
+    else if (this.#hostsDown.delete(host))
+      for (const end of this.#ends) if (end.host === host && this.#unanswered.has(end)) end.close('refused')
   }
 
   /** Resets every connection between two hosts. */
@@ -240,6 +243,10 @@ export class SimNetwork {
       onClose: () => {},
       onMessage: (tag) => {
         if (tag !== 'connect') return
+        if (this.#hostsDown.has(address.host)) {
+          this.#unanswered.add(far)
+          return
+        }
         const listener = this.#listeners.get(key)
         const peer =
           listener?.tls === undefined
