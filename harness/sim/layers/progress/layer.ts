@@ -27,6 +27,7 @@ import { checkScenario, oneOf, optional, record, time } from '../../../workloads
 import { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
 import { StoreCluster } from '../store/cluster.ts'
+import { slowMsPerSecond } from '../store/slow-readers.ts'
 import { startSimBalancer } from './balanced-client.ts'
 import { firstLeaders, rowOf, type Traffic } from './matrix.ts'
 import { simProbeClient } from './probe-client.ts'
@@ -166,7 +167,8 @@ async function requireShortGaps(
   await probe.start()
   await simulation.sleep(endMs - world.nowMs)
   const gaps = probe.gaps(startMs)
-  const long = gaps.filter(({ gapMs }) => gapMs > gapMsMax)
+  // The simulation itself withholds watch events for part of each second. Only a write needs none.
+  const long = gaps.filter(({ kind, gapMs }) => gapMs > gapMsMax + (kind === 'write' ? 0 : slowMsPerSecond))
   for (const { kind, gapMs } of gaps)
     world.log('outside', 'info', `${kind} took at most ${Math.round(gapMs)} ms`)
   const stalled = long.length > 0 ? long : await probe.awaitProgress(endMs, boundsMs.silent)

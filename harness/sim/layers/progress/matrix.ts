@@ -22,7 +22,7 @@ export interface Row {
 export interface Traffic {
   /** The member that leads when the failure begins. */
   readonly storeLeader: string
-  /** The longest permitted gap in any kind of work. */
+  /** The longest permitted gap in any kind of work, apart from one stall of `slow-readers.ts`. */
   readonly gapMsMax: number
 }
 

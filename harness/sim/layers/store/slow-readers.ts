@@ -7,7 +7,7 @@ import type { Clock } from '../../../../lib/platform/clock.ts'
 import type { Network } from '../../../../lib/platform/network.ts'
 
 const backlogBytes = 2 * 1024 * 1024
-const slowMsPerSecond = 250
+export const slowMsPerSecond = 250
 
 export function withSlowReaders(network: Network, clock: Clock): Network {
   const isSlow = (): boolean => clock.monotonicMs() % 1000 >= 1000 - slowMsPerSecond
