@@ -197,6 +197,12 @@ export function holds(term: OwnTerm | undefined, { lease, record }: SeenLease): 
   return record ? record.id === term.id : term.stamps.includes(stampOf(lease))
 }
 
+/** Whether the Lease shows the term's latest write, and cannot be mistaken for an earlier one. */
+export function showsLatestWrite(term: OwnTerm, seen: SeenLease): boolean {
+  const at = seen.lease ? term.stamps.indexOf(stampOf(seen.lease)) : -1
+  return holds(term, seen) && at > 0 && at === term.stamps.length - 1
+}
+
 /**
  * Whether the candidate need not wait for the Lease, because it wrote it. A restarted process takes its Lease
  * back too. It does so only until it has led, so that two processes with one identity do not take turns.

@@ -1,7 +1,9 @@
 import t from 'tap'
 import { leases } from '../../api/coordination/lease.ts'
 import type { SimProcess } from '../../platform/sim/index.ts'
+import { conflict } from '../../api/meta/status.ts'
 import { seededRandom } from '../../platform/random.ts'
+import type { ApiClient } from '../api-client.ts'
 import { type LeaderElection, runLeaderElection } from './leader-election.ts'
 import { TestWorld } from '../testing/world.ts'
 
@@ -15,14 +17,14 @@ interface Candidate {
   isActing: boolean
 }
 
-function candidate(world: TestWorld, name: string): Candidate {
+function candidate(world: TestWorld, name: string, wrap = (client: ApiClient) => client): Candidate {
   const { process, client } = world.client(name)
   const self: Candidate = {
     name,
     process,
     isActing: false,
     election: runLeaderElection(process.platform, {
-      client,
+      client: wrap(client),
       leaseName: 'test',
       identity: name,
       onStartedLeading: ({ signal }) => {
@@ -149,6 +151,27 @@ t.test('a leader whose Lease was shortened without its knowledge stops in time',
   await world.until(() => leaseSeconds(world) === 15, 'a short Lease')
   await world.until(() => second.isActing, 'the second to lead')
   t.notOk(first.isActing)
+})
+
+t.test('a renewal that ends in a conflict extends the term only if its hedge was applied', async (t) => {
+  for (const isApplied of [true, false]) {
+    const world = await new TestWorld(8n).serve()
+    const conflicting = (client: ApiClient): ApiClient => ({
+      ...client,
+      resource: (resource, namespace) => {
+        const inner = client.resource(resource, namespace)
+        const update: typeof inner.update = async (object, options) => {
+          if (isApplied) await inner.update(object, options)
+          throw conflict(leases, 'test')
+        }
+        return { ...inner, update }
+      },
+    })
+    const first = candidate(world, 'c1', conflicting)
+    await world.until(() => first.isActing, 'a leader')
+    await world.run(12_000)
+    t.equal(first.isActing, isApplied)
+  }
 })
 
 for (const seed of [21n, 22n, 23n, 24n, 25n, 26n, 27n, 28n]) {

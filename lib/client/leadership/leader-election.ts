@@ -37,7 +37,9 @@ import {
   type Holder,
   holds,
   isOwnLease,
+  type LeaseWrite,
   newCandidate,
+  showsLatestWrite,
   step,
 } from './candidate.ts'
 import {
@@ -125,6 +127,7 @@ class Elector {
   readonly #random: Random
   /** Called after each step. */
   #onStep: (() => void) | undefined
+  #latestWrite: LeaseWrite | undefined
   /** Set when the standbys should learn of a change before the next regular renewal. */
   #isRenewalDue = false
   /**
@@ -405,6 +408,7 @@ class Elector {
         await this.view
           .read(options)
           .catch((error: unknown) => this.#platform.log.debug('cannot read the Lease', { error }))
+        this.#countAppliedRenewal()
       } else if (!signal.aborted) {
         this.attempts.failed(`cannot acquire or renew its Lease: ${messageOf(error)}`)
         const fields = { error: messageOf(error) }
@@ -412,6 +416,13 @@ class Elector {
       }
       return false
     }
+  }
+
+  /** A renewal can conflict with its own hedge, or with a copy that was sent again. It has then succeeded. */
+  #countAppliedRenewal(): void {
+    const [{ role }, write, stored] = [this.candidate, this.#latestWrite, this.view.lease]
+    if (role.kind === 'holder' && write && stored && showsLatestWrite(role.term, this.view))
+      this.#step({ kind: 'stored', write, stored })
   }
 
   /** Writes the Lease for the term of a claimant or holder. @throws ApiError, NetworkError */
@@ -428,6 +439,7 @@ class Elector {
     const now = { sentMs: clock.monotonicMs(), slowdown: this.#timing.slowdown(), canFence: this.#canFence() }
     const { lease, fallbacks } = leasesFor(this.#config, role, current, { ...now, wallMs: clock.wallMs() })
     const write = { ...now, lease }
+    this.#latestWrite = write
     this.#step({ kind: 'sent', write })
     const stored = await this.view.write(lease, options, fallbacks)
     // The standbys have seen no change, so this is no renewal.
