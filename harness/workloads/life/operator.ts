@@ -40,6 +40,8 @@ export class Operator implements Site {
   readonly #ledger: Ledger
   readonly #claims: Claims
   readonly #lasting = new Set<{ readonly machine: Machine; readonly kind: FaultKind; readonly undo: Undo }>()
+  /** The pids of supervisors that were sent SIGTERM. Their `status` shows ✓ until they stop a process. */
+  readonly #stopping = new Map<Machine, number>()
   #status: ClusterStatus | undefined
   #complaint = ''
 
@@ -51,8 +53,17 @@ export class Operator implements Site {
 
   /** Injects a fault. It lasts until the advice names it, or until `endFaults`. */
   async suffer(machine: Machine, fault: UntimedFault): Promise<void> {
+    const pid = fault.kind === 'stop' && fault.target === 'supervisor' ? supervisorPidOf(machine) : undefined
+    if (pid !== undefined) this.#stopping.set(machine, pid)
     const undo = await injectInto(this.#observer, machine, fault)
     if (undo) this.#lasting.add({ machine, kind: fault.kind, undo })
+    // After a reboot, another supervisor can get the same pid.
+    this.#forgetStopped()
+  }
+
+  #forgetStopped(): void {
+    for (const [machine, pid] of this.#stopping)
+      if (supervisorPidOf(machine) !== pid) this.#stopping.delete(machine)
   }
 
   async endFaults(isChosen: (kind: FaultKind, machine: Machine) => boolean = () => true): Promise<void> {
@@ -60,13 +71,15 @@ export class Operator implements Site {
       if (isChosen(fault.kind, fault.machine) && this.#lasting.delete(fault)) await fault.undo()
   }
 
-  /** Follows the advice until every machine shows ✓ and has no unfinished operation. @throws LifeViolation */
+  /** Follows the advice until every machine shows ✓ and has no unfinished operation or stop. @throws LifeViolation */
   async recover(): Promise<ClusterStatus> {
     const observer = this.#observer
-    const isIdle = () =>
-      observer.enrolled.every(
-        ({ platform, root, dir }) => !platform.files.exists(root + clusterPaths(dir).journal),
-      )
+    const hasJournal = ({ platform, root, dir }: Machine) =>
+      platform.files.exists(root + clusterPaths(dir).journal)
+    const isIdle = () => {
+      this.#forgetStopped()
+      return this.#stopping.size === 0 && !observer.enrolled.some(hasJournal)
+    }
     const tend = async () => {
       // Ask a second time if an operation could end meanwhile, or if the ✓ rests on other machines'
       // heartbeats.
@@ -151,4 +164,8 @@ export class Operator implements Site {
       (kind, machine) => machine.address === address && remedies[kind]?.test(command) === true,
     )
   }
+}
+
+function supervisorPidOf(machine: Machine): number | undefined {
+  return machine.processes().find(({ name }) => name === 'supervisor')?.pid
 }
