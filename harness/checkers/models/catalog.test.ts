@@ -83,7 +83,10 @@ function disagreement(history: readonly Generated[], model: AnyModel, isValid: b
     if (found.result !== (isValid ? 'held' : 'violated')) return `${name} gives ${found.result}`
     if (found.result !== 'violated') continue
     const ordered = found.withOrder()
-    if (ordered.linearization?.stuck !== ordered.ids.at(-1)) return `${name} blames two operations`
+    // Nine concurrent operations can have more orders than the short search of `withOrder` tries.
+    if (!ordered.linearization && history.length < 9) return `${name} shows no order`
+    if (ordered.linearization && ordered.linearization.stuck !== ordered.ids.at(-1))
+      return `${name} blames two operations`
     for (const { ids, isConflict } of [found, ordered]) {
       const conflict = completed(history.filter((_, id) => ids.includes(id)))
       if (isConflict && hasOrder(model, history, conflict))

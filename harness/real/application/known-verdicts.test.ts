@@ -162,7 +162,8 @@ async function install(installation: Installation) {
   function exposing(defect: Defect): Schedule {
     const timed = { atMs: 1000, durationMs: 1000 }
     if (defect === 'no-sync') return targets.nodes.map((target) => ({ kind: 'power-off', target, ...timed }))
-    const hit = defect === 'stays-split' ? targets.pods.slice(-1) : targets.pods
+    // Only a replica that writes gives up a peer. So a primary must lose all peers, or they pass on its values.
+    const hit = defect === 'stays-split' ? targets.pods.slice(installation.hasPrimary ? 1 : -1) : targets.pods
     return hit.map((target) => ({ kind: 'kill', target, ...timed }))
   }
 
@@ -188,9 +189,13 @@ async function install(installation: Installation) {
 
 function requireHeld(run: Run): void {
   strictEqual(run.verdict.result, 'held', describeRun(run))
-  // This one asks for a power cut, which simulated pods do not have.
+  const isExpected = (warning: string): boolean =>
+    // This one asks for a power cut, which simulated pods do not have.
+    warning.includes('power-off keeps') ||
+    // A model needs no final read, so its run can end while the kubelet delays a replica's second restart.
+    (run.application?.hasModel === true && /^at the end, .*CrashLoopBackOff.* code 137/.test(warning))
   deepStrictEqual(
-    run.verdict.coverage?.warnings.filter((warning) => !warning.includes('power-off keeps')),
+    run.verdict.coverage?.warnings.filter((warning) => !isExpected(warning)),
     [],
   )
 }
@@ -223,6 +228,13 @@ t.test('each defect gets its own verdict, which follows from the saved run alone
   }
   const dead = await run('model', exposing('never-recovers'), 'never-recovers')
   t.same(dead.verdict.doubts, ['no operation succeeded after the faults'])
+})
+
+t.test('replicas that their primary has given up diverge', { timeout }, async (t) => {
+  const { cluster, run, exposing } = await install({ ...plain, replicaCount: 4, hasPrimary: true })
+  t.teardown(() => cluster.close())
+  const tested = await run('test', exposing('stays-split'), 'stays-split')
+  t.equal(tested.verdict.violations[0]?.checker, 'divergence', describeRun(tested))
 })
 
 t.test('each mistake of a client is named before any fault', { timeout }, async (t) => {
