@@ -2,7 +2,8 @@
  * Lists the owner references in the custom and aggregated kinds, whose watches cannot catch up on request.
  *
  * A failed list proves no absence. But one broken API must not stop every foreground deletion, so a kind
- * whose lists in a namespace have all failed for 30 s is left to its watch, on which Kubernetes always relies.
+ * whose lists in a namespace have all failed for 30 s is left to its watch, on which Kubernetes always
+ * relies.
  */
 import type { Resource } from '../../lib/api/kind.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'

@@ -162,7 +162,7 @@ async function install(installation: Installation) {
   function exposing(defect: Defect): Schedule {
     const timed = { atMs: 1000, durationMs: 1000 }
     if (defect === 'no-sync') return targets.nodes.map((target) => ({ kind: 'power-off', target, ...timed }))
-    // Only a replica that writes gives up a peer. So a primary must lose all peers, or they pass on its values.
+    // Only a writer gives up a peer. So a primary must lose all peers, or they pass on its values.
     const hit = defect === 'stays-split' ? targets.pods.slice(installation.hasPrimary ? 1 : -1) : targets.pods
     return hit.map((target) => ({ kind: 'kill', target, ...timed }))
   }

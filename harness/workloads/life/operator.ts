@@ -71,7 +71,10 @@ export class Operator implements Site {
       if (isChosen(fault.kind, fault.machine) && this.#lasting.delete(fault)) await fault.undo()
   }
 
-  /** Follows the advice until every machine shows ✓ and has no unfinished operation or stop. @throws LifeViolation */
+  /**
+   * Follows the advice until every machine shows ✓ and has no unfinished operation or stop.
+   * @throws LifeViolation
+   */
   async recover(): Promise<ClusterStatus> {
     const observer = this.#observer
     const hasJournal = ({ platform, root, dir }: Machine) =>

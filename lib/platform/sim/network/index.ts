@@ -82,7 +82,7 @@ export class SimNetwork {
     for (const end of this.#ends) if (end.owner === owner) this.#ends.delete(end)
   }
 
-  /** A host without power sends nothing, not even resets. When it boots, it refuses those who still dial it. */
+  /** A host without power sends nothing, not even resets. At its boot, it refuses pending connections. */
   setHostUp(host: string, isUp: boolean): void {
     if (!isUp) this.#hostsDown.add(host)
     else if (this.#hostsDown.delete(host))
