@@ -6,7 +6,7 @@ import { type Command, CommanderError } from 'commander'
 import { CliError, errorObject, exitCodes, formatError } from '../lib/component/cli-error.ts'
 import { forSameCluster, programOf, withProgram } from '../cluster/host/messages/hints.ts'
 import type { Shell } from '../cluster/host/shell.ts'
-import { fullDiskError, isDiskFull } from '../cluster/host/messages/full-disk.ts'
+import { diskError, isDiskFull } from '../cluster/host/messages/disk-errors.ts'
 import { version } from '../cluster/version.ts'
 import { codeOf, messageOf } from '../lib/platform/assert.ts'
 import { createNodeFiles } from '../lib/platform/node/files.ts'
@@ -146,7 +146,7 @@ function classify(error: unknown, command: string): CliError {
       fixes: [{ command: 'skedia status' }],
     })
   return (
-    fullDiskError(error) ??
+    diskError(error) ??
     new CliError({
       code: 'E_BUG',
       message: `skedia ${command} failed with an unexpected error`,

@@ -24,6 +24,7 @@ import type { Crypto } from '../../lib/platform/crypto.ts'
 import type { HttpRequest, HttpResponse, Listener, Network } from '../../lib/platform/network.ts'
 import { portBlockSize } from '../definition/cluster-plan.ts'
 import { CliError, errorObject, exitCodes } from '../../lib/component/cli-error.ts'
+import { diskError } from '../host/messages/disk-errors.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { refusalOf } from '../supervisor/control-guard.ts'
 import { act, actOnAll, partition } from '../supervisor/fault-commands.ts'
@@ -62,7 +63,8 @@ async function guarded(options: ControlOptions, request: HttpRequest): Promise<H
   if (refusal !== undefined) return jsonResponse(refusal.status, { message: refusal.message })
   try {
     return await route(options, request).catch(rethrowRefusal)
-  } catch (error) {
+  } catch (thrown) {
+    const error = diskError(thrown) ?? thrown
     if (error instanceof CliError) return jsonResponse(409, errorObject(error))
     return jsonResponse(500, {
       v: 1,

@@ -180,7 +180,12 @@ export class KernelFaults {
     this.#frozen = frozen
     await Promise.all([...due].map((node) => this.#erase(node)))
     this.#erased = nodesOff
-    if (!this.#hasFaults && !this.#isStale) this.#host.files.remove(this.#marker)
+    try {
+      if (!this.#hasFaults && !this.#isStale) this.#host.files.remove(this.#marker)
+    } catch (error) {
+      // Only warn, because a fault must also end on a read-only disk. The next change tries again.
+      this.#host.log.warn('cannot record that no fault is left', { error })
+    }
   }
 
   /** Undoes whatever a supervisor has left. @throws CliError */

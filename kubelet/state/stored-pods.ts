@@ -2,6 +2,7 @@
  * Finds and signals the pods of a node from its directory, so that neither a kubelet nor the API is needed.
  */
 import { sleep } from '../../lib/platform/clock.ts'
+import { FilesError } from '../../lib/platform/files.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { StoredSandbox } from '../network/cni-network.ts'
 import { readContainer, type StoredProcess } from '../runtime/oci/container-directory.ts'
@@ -93,11 +94,20 @@ export function powerLossesOf(files: Host['files'], rootDir: string): number {
   return files.stat(`${rootDir}/power-losses`)?.sizeBytes ?? 0
 }
 
-/** The runtime starts no command in a marked container. */
-function markFrozen({ files }: Host, directory: string, isFrozen: boolean): void {
+/** Whether `signalPods` has stopped the container in `directory`, whose init process is `pid`. */
+export function isFrozen({ files, processes }: Omit<Host, 'clock'>, directory: string, pid: number): boolean {
+  return files.exists(`${directory}/frozen`) && /[Tt]/.test(processes.find(pid)?.state ?? '')
+}
+
+function markFrozen({ files }: Host, directory: string, isMarked: boolean): void {
   const marker = `${directory}/frozen`
-  if (isFrozen && files.exists(directory)) files.write(marker, '')
-  else if (files.exists(marker)) files.remove(marker)
+  if (isMarked && files.exists(directory)) return files.write(marker, '')
+  try {
+    if (files.exists(marker)) files.remove(marker)
+  } catch (error) {
+    // A fault must end even on a read-only disk. The marker has no effect on a container that runs.
+    if (!(error instanceof FilesError)) throw error
+  }
 }
 
 /**

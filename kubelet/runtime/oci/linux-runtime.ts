@@ -4,6 +4,7 @@
  */
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { possibleGroupPaths } from '../../pods/control-groups.ts'
+import { isFrozen } from '../../state/stored-pods.ts'
 import type { OpenLog } from '../log-files.ts'
 import {
   type ContainerRecord,
@@ -236,7 +237,7 @@ class LinuxRuntime implements OciRuntime {
     const { files, processes, architecture } = this.#options
     const file = this.#fileOf(id, `exec-${processes.pid}-${this.#execCount}`)
     // The message is the one that runc gives for a container in the cgroup freezer.
-    if (files.exists(`${file.bundle}/frozen`))
+    if (file.container.process && isFrozen(this.#options, file.bundle, file.container.process.pid))
       throw new RuntimeError('E_RUNTIME_EXEC', 'cannot exec in a paused container')
     const processFile = writeProcessFile(files, file, process)
     return {

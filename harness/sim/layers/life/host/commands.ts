@@ -12,7 +12,7 @@ import { defaultTokenTtlMs } from '../../../../../cluster/machines/join-token.ts
 import { issueToken } from '../../../../../cluster/machines/token-list.ts'
 import { CliError } from '../../../../../lib/component/cli-error.ts'
 import { forSameCluster } from '../../../../../cluster/host/messages/hints.ts'
-import { fullDiskError } from '../../../../../cluster/host/messages/full-disk.ts'
+import { diskError } from '../../../../../cluster/host/messages/disk-errors.ts'
 import {
   describeRecovery,
   operationNames,
@@ -51,7 +51,7 @@ export function runCommand(host: Host, args: readonly string[], hooks: CommandHo
       return result
     },
     (thrown: unknown): CommandReply => {
-      const error = fullDiskError(thrown) ?? thrown
+      const error = diskError(thrown) ?? thrown
       if (!isAlive()) return killed
       process.end(1)
       if (!(error instanceof CliError) || error.code === 'E_BUG') throw error

@@ -1,7 +1,14 @@
-/** A full disk can fail any write of any command, and is not a bug. */
+/** A full or read-only disk can fail any write of any command, and is not a bug. */
 import { codeOf, messageOf } from '../../../lib/platform/assert.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
-import { fullDiskFixes } from '../../../lib/component/disk-fixes.ts'
+import { fullDiskFixes, readOnlyDiskFix } from '../../../lib/component/disk-fixes.ts'
+
+/** Turns the error of a full or read-only disk into a `CliError`, and returns undefined for any other. */
+export function diskError(error: unknown): CliError | undefined {
+  if (codeOf(error) !== 'EROFS') return fullDiskError(error)
+  const fixes = [readOnlyDiskFix]
+  return new CliError({ code: 'E_DIR_UNWRITABLE', message: messageOf(error), fixes, cause: error })
+}
 
 /**
  * Turns the error of a full disk into E_DISK_FULL, and returns undefined for any other error.
