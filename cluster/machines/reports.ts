@@ -86,8 +86,13 @@ export class Reports {
     return [...this.#received.keys()].filter((number) => this.of({ number }))
   }
 
+  /** True until each machine that runs has had the time to report. Silence means nothing before that. */
+  get isNew(): boolean {
+    return this.#clock.monotonicMs() - this.#sinceMs < staleAfterMinMs
+  }
+
   unheard(cluster: ClusterFile): readonly number[] {
-    if (this.#clock.monotonicMs() - this.#sinceMs < staleAfterMinMs) return []
+    if (this.isNew) return []
     return controlPlaneOf(cluster).flatMap(({ number }) =>
       number === cluster.machine?.number || this.of({ number }) ? [] : number,
     )
@@ -97,12 +102,13 @@ export class Reports {
     const all = cluster.registry?.machines ?? []
     const isSelf = ({ number }: MachineRecord) => number === cluster.machine?.number
     // Workers exchange no heartbeats with each other, and need a moment to find a new supervisor.
-    const isNew = this.#clock.monotonicMs() - this.#sinceMs < staleAfterMinMs
-    const isHeard = (one: MachineRecord) => !isWorker(cluster) && (!isNew || this.#received.has(one.number))
+    const isHeard = (one: MachineRecord) =>
+      !isWorker(cluster) && (!this.isNew || this.#received.has(one.number))
     const peers = all.filter((one) => !isSelf(one) && (one.role !== 'worker' || isHeard(one)))
     const [etcd] = peers.flatMap((peer) => (this.of(peer)?.etcd ? [this.of(peer)?.etcd] : []))
     return {
       etcd,
+      isNew: this.isNew,
       rotations: Object.fromEntries(peers.map((peer) => [peer.number, this.of(peer)?.rotation])),
       rebuilding: peers.flatMap((peer) => (this.of(peer)?.isRebuilding ? peer.address : [])),
       lastSeenRebuilding: peers.flatMap((peer) =>

@@ -17,6 +17,8 @@ export interface JoinedMachineRow {
 export interface RemoteState {
   /** Includes this machine. */
   readonly machines: readonly JoinedMachineRow[]
+  /** The supervisor has only just started, so a machine that it has not heard from may run. */
+  readonly isNew: boolean
   readonly observations: readonly Observation[]
   readonly problems: readonly Problem[]
   /** The addresses of the machines that are replacing their store. */

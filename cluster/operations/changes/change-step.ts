@@ -20,6 +20,8 @@ export interface Facts {
   readonly data: readonly string[]
   /** The other machines that send heartbeats. */
   readonly reachable: readonly number[]
+  /** The supervisor has only just started, so `reachable` may lack machines that run. */
+  readonly awaitsHeartbeats: boolean
 }
 
 export type ChangeStep = Step &

@@ -97,6 +97,7 @@ async function observe(managed: ManagedCluster, change: Change, timeoutMs: numbe
     members,
     data: platform.disk.list(paths.data),
     reachable: remote?.reachable() ?? [],
+    awaitsHeartbeats: remote?.state().isNew ?? false,
   }
 }
 

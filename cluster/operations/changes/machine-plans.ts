@@ -20,6 +20,8 @@ export function planMachineRemove(
   const isUp = facts.reachable.includes(number)
   // If the machine has joined again, its member and node are new ones, and must not be removed.
   if (registered && registered.sinceVersion !== machine.sinceVersion) return undefined
+  // A machine that is taken for lost is neither drained nor waited for.
+  if (!isUp && facts.awaitsHeartbeats) return waitFor(`a heartbeat of ${address}, if it still runs`)
   if (registered)
     return (
       (isUp && !isForced ? planDrain(progress, node) : undefined) ??
