@@ -110,8 +110,9 @@ export class Plane {
       faults,
       aim,
       terminateMs: 50,
-      // The real apiserver mounts the CA's ConfigMap into every pod.
-      controllers: ['root-ca-certificate-publisher-controller'],
+      // The real apiserver mounts the CA's ConfigMap into every pod. As kube-apiserver does, it also marks a
+      // pod before it removes it. If a request ends in between, an unbound pod needs the pod collector.
+      controllers: ['root-ca-certificate-publisher-controller', 'pod-garbage-collector-controller'],
     })
   }
 
