@@ -10,6 +10,7 @@ import {
   type ControlFile,
   dashboardLink,
   newToken,
+  removeControlFile,
   writeControlFile,
 } from '../state/directory/control-file.ts'
 import { listenControl } from './control-server.ts'
@@ -87,7 +88,7 @@ export async function openControlPort(
     close: async () => {
       await closeDashboard()
       await listener.close()
-      files.remove(path)
+      removeControlFile({ files, log: running.supervisor.log }, path)
     },
   }
 }

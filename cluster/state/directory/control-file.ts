@@ -25,6 +25,15 @@ export function writeControlFile(files: Files, path: string, control: ControlFil
   files.write(path, `${JSON.stringify(control)}\n`, { mode: 0o600 })
 }
 
+/** A read-only disk must not end a stop halfway. A file that stays is ignored once its process has exited. */
+export function removeControlFile({ files, log }: Pick<Platform, 'files' | 'log'>, path: string): void {
+  try {
+    files.remove(path)
+  } catch (error) {
+    log.warn('cannot remove the control file', { error })
+  }
+}
+
 /** Undefined if no supervisor is running. */
 export function readControlFile(
   platform: { readonly files: Files; readonly processes: Processes },
