@@ -38,7 +38,11 @@ export async function openRunningApi(platform: Platform, found: FoundCluster): P
   const { control, crashes, names } = await openWhole(platform, found, message, ({ processes }) =>
     processes
       .filter(({ kind }) => faultedKinds.includes(kind))
-      .map((row) => ({ ...row, problem: !row.ready && `${row.state}, and not ready` })),
+      .map((row) => ({
+        ...row,
+        problem: !row.ready && `${row.state}, and not ready`,
+        mayRecover: !row.cut && ['starting', 'stalled'].includes(row.state),
+      })),
   )
   const tls = clusterIdentity(platform.files, dir, 'admin')
   const urls = processesOfKind(cluster, 'apiserver').map(

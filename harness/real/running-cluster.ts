@@ -6,6 +6,7 @@ import type { FoundCluster } from '../../cluster/state/directory/location.ts'
 import { clusterIdentity } from '../../cluster/state/pki/identities.ts'
 import type { ClusterStatus, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
+import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
 import type { Subject } from './subject.ts'
@@ -43,7 +44,29 @@ export async function openRunningCluster(platform: Platform, found: FoundCluster
   }
 }
 
-type Row = Pick<ProcessRow, 'name' | 'cut' | 'restarts'> & { readonly problem: string | false }
+interface Row extends Pick<ProcessRow, 'name' | 'cut' | 'restarts'> {
+  readonly problem: string | false
+  /** The problem may end without a command, as it does shortly after another check's last fault. */
+  readonly mayRecover?: boolean
+}
+
+const recoveryMs = 30_000
+const pollMs = 100
+
+/** Reads the rows until none has a problem, one has a problem that needs a command, or time runs out. */
+export async function awaitRecovery(
+  clock: Clock,
+  read: () => Promise<readonly Row[]>,
+): Promise<readonly Row[]> {
+  const deadlineMs = clock.monotonicMs() + recoveryMs
+  for (;;) {
+    const rows = await read()
+    const broken = rows.filter(({ problem }) => problem)
+    const isWorthWaiting = broken.length > 0 && broken.every(({ mayRecover }) => mayRecover)
+    if (!isWorthWaiting || clock.monotonicMs() >= deadlineMs) return rows
+    await sleep(clock, pollMs)
+  }
+}
 
 /** Connects to the supervisor of the processes in `rowsOf`. @throws CliError if one of them has a problem */
 export async function openWhole(
@@ -53,7 +76,7 @@ export async function openWhole(
   rowsOf: (status: ClusterStatus) => readonly Row[],
 ) {
   const control = requireControl(platform, found)
-  const before = rowsOf(await control.status())
+  const before = await awaitRecovery(platform.clock, async () => rowsOf(await control.status()))
   const broken = before.filter(({ problem }) => problem)
   if (broken.length > 0) {
     control.close()
