@@ -11,6 +11,7 @@ async function wait(rowsAt: (nowMs: number) => Awaited<ReturnType<typeof awaitRe
   let nowMs = 0
   const clock = trusted<Clock>({
     monotonicMs: () => nowMs,
+    slowdown: () => 1,
     setTimer: (ms: number, run: () => void) => {
       nowMs += ms
       queueMicrotask(run)

@@ -8,6 +8,7 @@ import type { ClusterStatus, ProcessRow } from '../../cluster/supervisor/cluster
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
+import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
 import type { Subject } from './subject.ts'
 import { impairThrough } from '../../lib/faults/impairments/impairment.ts'
@@ -58,12 +59,13 @@ export async function awaitRecovery(
   clock: Clock,
   read: () => Promise<readonly Row[]>,
 ): Promise<readonly Row[]> {
-  const deadlineMs = clock.monotonicMs() + recoveryMs
+  const startMs = clock.monotonicMs()
   for (;;) {
     const rows = await read()
     const broken = rows.filter(({ problem }) => problem)
     const isWorthWaiting = broken.length > 0 && broken.every(({ mayRecover }) => mayRecover)
-    if (!isWorthWaiting || clock.monotonicMs() >= deadlineMs) return rows
+    const isLate = clock.monotonicMs() - startMs >= stretchMs(recoveryMs, clock.slowdown())
+    if (!isWorthWaiting || isLate) return rows
     await sleep(clock, pollMs)
   }
 }
@@ -84,8 +86,8 @@ export async function openWhole(
       code: 'E_NOT_READY',
       message,
       found: broken.map(({ name, problem }) => `${name} is ${problem}`).join(', '),
-      fixes: broken.map(({ name, cut }) => ({
-        command: `skedia ${cut ? 'heal' : 'start'} ${name}${nameFlag(found)}`,
+      fixes: broken.map(({ name, cut, mayRecover }) => ({
+        command: `skedia ${cut ? 'heal' : mayRecover ? 'logs' : 'start'} ${name}${nameFlag(found)}`,
       })),
     })
   }
