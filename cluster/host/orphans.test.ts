@@ -1,6 +1,6 @@
 import t from 'tap'
 import { FakeClock, FakeFiles, FakeProcesses } from './testing/fakes.ts'
-import { killOrphans, recordChildren } from './orphans.ts'
+import { killOrphans, killUnrecorded, recordChildren } from './orphans.ts'
 
 const path = '/c/run/processes.json'
 
@@ -29,4 +29,12 @@ void t.test('a truncated file is ignored', async (t) => {
   const platform = { clock: new FakeClock(), files: new FakeFiles(), processes: new FakeProcesses() }
   platform.files.write(path, '[{"name":"m1","pi')
   t.same(await killOrphans(platform, path), [])
+})
+
+void t.test('a child that could not be recorded is killed, and the others are kept', async (t) => {
+  const platform = { files: new FakeFiles(), processes: new FakeProcesses() }
+  platform.processes.alive.set(11, 5).set(12, 6)
+  recordChildren(platform, path, [{ name: 'm1', pid: 11 }])
+  killUnrecorded(platform, path, [{ pid: 11 }, { pid: 12 }, {}])
+  t.same([...platform.processes.alive.keys()], [11])
 })

@@ -87,6 +87,19 @@ export async function killOrphans(
   return alive.map((child) => child.name)
 }
 
+/**
+ * Kills the children of a dead supervisor that a full or read-only disk kept out of its record. They would exit
+ * by themselves, but not while paused, and no later command could find them.
+ */
+export function killUnrecorded(
+  { files, processes }: { readonly files: Files; readonly processes: Processes },
+  path: string,
+  children: readonly { readonly pid?: number | undefined }[],
+): void {
+  const recorded = new Set(readRecorded(files, path).map(({ pid }) => pid))
+  for (const { pid } of children) if (pid !== undefined && !recorded.has(pid)) processes.kill(pid, 'SIGKILL')
+}
+
 function readRecorded(files: Files, path: string): readonly RecordedChild[] {
   if (!files.exists(path)) return []
   try {
