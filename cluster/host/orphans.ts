@@ -88,8 +88,8 @@ export async function killOrphans(
 }
 
 /**
- * Kills the children of a dead supervisor that a full or read-only disk kept out of its record. They would exit
- * by themselves, but not while paused, and no later command could find them.
+ * Kills the children of a dead supervisor that a full or read-only disk kept out of its record. They would
+ * exit by themselves, but not while paused, and no later command could find them.
  */
 export function killUnrecorded(
   { files, processes }: { readonly files: Files; readonly processes: Processes },

@@ -70,10 +70,28 @@ void t.test('a connection may fail like a recent one only if it has the same por
       ...historyWith(),
       failures: new Map([[`host ${sourcePort} TCP n1 0`, failedMs]]),
     })
-  t.equal(after(40_000, 0), 'allowed')
-  for (const other of [after(40_001, 0), after(40_000, -300_000), after(40_000, 0, 'published port')])
+  t.equal(after(40_000, -372_000), 'allowed')
+  for (const other of [after(40_001, 0), after(40_000, -373_000), after(40_000, 0, 'published port')])
     t.match(other, 'failed')
 })
+
+void t.test(
+  'a failed connection counts for the next run of its client, if that has the same address',
+  async (t) => {
+    const fromAddress = (address: string) => {
+      const history = { ...historyWith(), failures: new Map([['10.0.0.1 40000 TCP web 0', 0]]) }
+      const run = { kind: 'started', id: 'agent@2', name: 'agent', app: 'agent', node: 'a', atMs: 1 } as const
+      history.pods.set(run.id, { ...run, addresses: [address], endedMs: never, withdrawnMs: never })
+      return verdict(
+        { client: run.id, way: 'cluster IP', host: 'web', scope: { app: 'server' } },
+        ['a'],
+        history,
+      )
+    }
+    t.equal(fromAddress('10.0.0.1'), 'allowed')
+    t.match(fromAddress('10.0.0.2'), 'failed')
+  },
+)
 
 void t.test(
   "a pod's exit excuses no request to a published hostPort that its successor could serve",

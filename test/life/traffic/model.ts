@@ -10,6 +10,8 @@ export const propagationMs = 5_000
 const lostPodMs = 60_000
 /** For conntrack to forget a connection whose packets get no answer. */
 const lostConnectionMs = 300_000
+/** For the client's kernel to stop retransmitting on a closed socket: `tcp_orphan_retries` in tcp(7). */
+const orphanMs = 103_000
 
 /** `untilMs` is infinite while it lasts. */
 export interface Span {
@@ -62,15 +64,17 @@ export function listingKey(service: string, address: string, condition: 'ready' 
   return `${service} ${address} ${condition}`
 }
 
-export function connectionKey({ client, protocol, host, port }: Probe, sample: Sample): string {
-  return `${client} ${sample.port} ${protocol} ${host} ${port}`
+/** Conntrack knows a client by its address, which outlasts a restart of its container. */
+export function connectionKey({ pods }: History, probe: Probe, sample: Sample): string {
+  const source = pods.get(probe.client)?.addresses[0] ?? probe.client
+  return `${source} ${sample.port} ${probe.protocol} ${probe.host} ${probe.port}`
 }
 
 /** Conntrack takes a connection for a failed one with the same ports, and translates it in the same way. */
-function repeatsLostConnection({ failures }: History, probe: Probe, sample: Sample): boolean {
+function repeatsLostConnection(history: History, probe: Probe, sample: Sample): boolean {
   const isTranslated = ['cluster IP', 'NodePort', 'hostPort', 'load balancer'].includes(probe.way)
-  const failedMs = failures.get(connectionKey(probe, sample)) ?? Number.NEGATIVE_INFINITY
-  return isTranslated && probe.protocol === 'TCP' && sample.startMs < failedMs + lostConnectionMs
+  const failedMs = history.failures.get(connectionKey(history, probe, sample)) ?? Number.NEGATIVE_INFINITY
+  return isTranslated && probe.protocol === 'TCP' && sample.startMs < failedMs + orphanMs + lostConnectionMs
 }
 
 /** Returns the rule that `sample` breaks, if any. `previous` is the probe's sample before it. */

@@ -120,7 +120,7 @@ export class Oracle {
       if (isJudged) this.counts[sample.answer ? 'answered' : probe.isForbidden ? 'refused' : 'failed'] += 1
       const rule = isJudged ? judge(this.history, probe, sample, previous) : undefined
       if (sample.error && !probe.isForbidden)
-        this.history.failures.set(connectionKey(probe, sample), sample.endMs)
+        this.history.failures.set(connectionKey(this.history, probe, sample), sample.endMs)
       if (rule === undefined) continue
       const result = `${sample.answer ?? sample.error}, after ${previous?.answer ?? previous?.error}`
       add(
