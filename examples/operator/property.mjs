@@ -11,5 +11,5 @@ const test = await prepareControllerTest({
   invariants,
 })
 const seeds = fc.noShrink(fc.nat())
-await fc.assert(fc.asyncProperty(fc.subarray(test.perturbations), seeds, test.check), { numRuns: 20 })
+await fc.assert(fc.asyncProperty(fc.subarray(test.perturbations), seeds, test.check))
 console.log('held')
