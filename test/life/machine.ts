@@ -184,7 +184,9 @@ export class RealLifeMachine implements Machine {
   }
 
   async makeReadOnly(directory: string): Promise<() => Promise<void>> {
-    await this.#sh(`mount --rbind ${directory} ${directory}; mount -o remount,bind,ro ${directory}`)
+    // It is prepared out of sight, because a mount cannot become read-only while a file is open for writing.
+    await this.#sh(`copy=$(mktemp -d -p /run); mount --rbind ${directory} $copy
+      mount -o remount,bind,ro $copy; mount --move $copy ${directory}`)
     return () => this.reboot({ losesUnsynced: false })
   }
 
