@@ -11,6 +11,7 @@ import { serviceAccounts } from '../../../lib/api/core/service-account.ts'
 import type { KubeObject } from '../../../lib/api/kind.ts'
 import { deepEqual, fieldOf, isArray, isObject, trusted, valueAt } from '../../../lib/api/meta/json.ts'
 import { ApiError, isNamespaceTerminating } from '../../../lib/api/meta/status.ts'
+import { serviceCIDRs } from '../../../lib/api/networking/service-cidr.ts'
 import { podDisruptionBudgets } from '../../../lib/api/policy/pod-disruption-budget.ts'
 import { objectKey, splitKey } from '../../../lib/client/index.ts'
 import type { Write } from '../../../lib/client/model/api-backend.ts'
@@ -92,6 +93,13 @@ export function refusalProblem(objects: ObjectLog, write: Write, window: Window,
       .states(namespaces, namespace ?? '', floor, ceiling)
       .some((state) => (isAboutNamespace ? !state : state?.metadata.deletionTimestamp))
     return isRight ? undefined : `was refused, although its namespace was active: ${error.message}`
+  }
+  const { details } = error.status
+  if (kind.kind === 'Service' && error.code === 409 && details?.kind === serviceCIDRs.resource) {
+    const hasEnded = objects
+      .states(serviceCIDRs, details.name ?? '', floor, ceiling)
+      .some((range) => !range || range.metadata.deletionTimestamp)
+    return hasEnded ? undefined : `was refused, although its ServiceCIDR was active: ${error.message}`
   }
   const states = objects.states(kind, objectKey(namespace, name), floor, ceiling)
   if (!mayBeForbidden(objects, write, window, error) || !mayBeDisruptive(objects, write, window, error))
