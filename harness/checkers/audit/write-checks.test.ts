@@ -1,6 +1,7 @@
 import t from 'tap'
 import { services } from '../../../lib/api/core/service.ts'
 import { trusted } from '../../../lib/api/meta/json.ts'
+import { anyKind } from '../../../lib/api/meta/kind-definition.ts'
 import { conflict } from '../../../lib/api/meta/status.ts'
 import { serviceCIDRs } from '../../../lib/api/networking/service-cidr.ts'
 import type { Write } from '../../../lib/client/model/api-backend.ts'
@@ -11,7 +12,7 @@ t.test('a ServiceCIDR may refuse a Service only once its deletion has begun', as
   const objects = new ObjectLog(() => 0)
   for (const [index, metadata] of [{}, { deletionTimestamp: '2026-01-01T00:00:00Z' }].entries())
     objects.record(
-      { kind: serviceCIDRs, key: 'extra', revision: index + 1, causes: [] },
+      { kind: anyKind(serviceCIDRs), key: 'extra', revision: index + 1, causes: [] },
       { apiVersion: 'networking.k8s.io/v1', kind: 'ServiceCIDR', metadata: { name: 'extra', ...metadata } },
     )
   const write = trusted<Write>({
