@@ -9,6 +9,7 @@ import type { Files } from '../../lib/platform/files.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
+import { clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
 
 /** An entry of `run/processes.json`. */
 export interface RecordedChild {
@@ -52,18 +53,18 @@ export function findChildren(
   )
 }
 
-/** Kills the recorded children, waits until they exit, and returns their names. */
+/** Kills the children of the cluster in `dir`, waits until they exit, and returns their names. */
 export async function killOrphans(
   platform: { readonly files: Files; readonly processes: Processes; readonly clock: Clock },
-  path: string,
+  dir: string,
   isSelected: (child: RecordedChild) => boolean = () => true,
 ): Promise<readonly string[]> {
   const isAlive = (child: RecordedChild) =>
     platform.processes.find(child.pid)?.startTicks === child.startTicks
-  // The watchdog is one of the recorded children, and must not kill itself.
-  const alive = findChildren(
-    platform,
-    path,
+  const recorded = findChildren(platform, clusterPaths(dir).children, () => true)
+  const unrecorded = findLabelled(platform, dir).filter(({ pid }) => !recorded.some((one) => one.pid === pid))
+  // The watchdog is one of the children, and must not kill itself.
+  const alive = [...recorded, ...unrecorded].filter(
     (child) => child.pid !== platform.processes.pid && isSelected(child),
   )
   for (const child of alive) platform.processes.kill(child.pid, 'SIGKILL')
@@ -87,17 +88,40 @@ export async function killOrphans(
   return alive.map((child) => child.name)
 }
 
-/**
- * Kills the children of a dead supervisor that a full or read-only disk kept out of its record. They would
- * exit by themselves, but not while paused, and no later command could find them.
- */
-export function killUnrecorded(
+/** A full or read-only disk keeps a child out of the record, so each also carries this label. */
+export function childLabel(clusterId: string, dir: string, name: string): string {
+  return `${clusterId}:${name}:${dir}`
+}
+
+/** A copy of the directory has the same cluster id, and a container may have the same path. */
+function findLabelled(
   { files, processes }: { readonly files: Files; readonly processes: Processes },
-  path: string,
-  children: readonly { readonly pid?: number | undefined }[],
-): void {
-  const recorded = new Set(readRecorded(files, path).map(({ pid }) => pid))
-  for (const { pid } of children) if (pid !== undefined && !recorded.has(pid)) processes.kill(pid, 'SIGKILL')
+  dir: string,
+): readonly RecordedChild[] {
+  const ownId = readClusterId(files, dir)
+  if (ownId === undefined) return []
+  return (processes.listLabelled?.() ?? []).flatMap(({ pid, label }) => {
+    const [id, name = '', ...path] = label.split(':')
+    const found = id === ownId && isSameDirectory(files, path.join(':'), dir) && processes.find(pid)
+    return found ? [{ name, pid, startTicks: found.startTicks }] : []
+  })
+}
+
+function readClusterId(files: Files, dir: string): string | undefined {
+  try {
+    return readClusterFile(files, dir)?.id
+  } catch {
+    return undefined // a restore replaces a damaged file, and every other command reports it
+  }
+}
+
+function isSameDirectory(files: Files, one: string, other: string): boolean {
+  try {
+    const [first, second] = [one, other].map((dir) => files.stat(clusterPaths(dir).run)?.inode)
+    return one === other || (first !== undefined && first === second)
+  } catch {
+    return false // another user's copy
+  }
 }
 
 function readRecorded(files: Files, path: string): readonly RecordedChild[] {

@@ -60,6 +60,7 @@ export interface SupervisedOptions {
   readonly commandLine: () => CommandLine
   readonly env: Readonly<Record<string, string>>
   readonly logFile: string
+  readonly label?: string
   readonly clock: Clock
   readonly processes: Processes
   /** Called after every change of pid or phase. */
@@ -179,13 +180,13 @@ export class SupervisedProcess {
   }
 
   async #spawn(): Promise<void> {
-    const { clock, processes, commandLine, env, logFile } = this.#options
+    const { clock, processes, commandLine, env, logFile, label } = this.#options
     try {
       const { command, args } = commandLine()
       this.#args = args
       this.#starts += 1
       this.#wallStartsMs.latest = clock.wallMs()
-      const child = await processes.spawn({ command, args, env, output: { file: logFile } })
+      const child = await processes.spawn({ command, args, env, label, output: { file: logFile } })
       this.#options.onStatus?.('started')
       this.#child = child
       this.#startedMs = clock.monotonicMs()

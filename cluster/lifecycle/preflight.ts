@@ -51,7 +51,7 @@ export async function defineCluster(
   options: PreflightOptions,
 ): Promise<{ readonly cluster: ClusterFile; readonly existing: ClusterFile | undefined }> {
   const { platform, shell, dir, backup } = options
-  const orphans = await killOrphans(platform, clusterPaths(dir).children)
+  const orphans = await killOrphans(platform, dir)
   if (orphans.length > 0) options.onNote(`killed processes left by an earlier run: ${orphans.join(' ')}`)
   const journal = new Journal(platform, dir)
   if (journal.entries().length > 0)

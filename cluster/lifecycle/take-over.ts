@@ -2,7 +2,7 @@
 import { sleep } from '../../lib/platform/clock.ts'
 import { backoffs } from '../../lib/platform/timeouts/liveness.ts'
 import { adoptProcess } from '../../lib/platform/node/process-table.ts'
-import { type ClusterFile, clusterPaths } from '../definition/cluster-file.ts'
+import type { ClusterFile } from '../definition/cluster-file.ts'
 import { raisedSettings } from '../options/settings.ts'
 import { lockDirectory } from '../state/directory/directory.ts'
 import { findCluster } from '../state/directory/location.ts'
@@ -27,7 +27,7 @@ import {
 } from './bring-up.ts'
 import { requireControl } from '../supervisor/control-client.ts'
 import { resumeInBackground, startMaintenance } from './maintenance.ts'
-import { findChildren, killOrphans, killUnrecorded, type RecordedChild } from '../host/orphans.ts'
+import { findChildren, killOrphans, type RecordedChild } from '../host/orphans.ts'
 import { awaitServing } from '../supervisor/readiness.ts'
 import { openServices, type Services } from './services.ts'
 import type { Predecessor } from '../supervisor/watchdog.ts'
@@ -70,7 +70,6 @@ export async function succeed(given: BringUpOptions, predecessor: Predecessor): 
   const options = { ...given, formerControl: predecessor.control }
   const { platform, shell, dir, onNote } = options
   const startMs = platform.clock.monotonicMs()
-  killUnrecorded(platform, clusterPaths(dir).children, predecessor.views)
   // An interrupted operation can continue only from a start with no process running, so adopt nothing.
   if (new Journal(platform, dir).entries().length > 0) {
     onNote('the supervisor died during an operation, so its watchdog restarts the cluster')
@@ -89,8 +88,9 @@ export async function succeed(given: BringUpOptions, predecessor: Predecessor): 
       ({ pid, phase, kind }) =>
         pid === child.pid && phase === 'running' && (kind !== 'kubelet' || hasSameProxy),
     )
-  await killOrphans(platform, paths.children, (child) => !isKept(child))
+  // A child that is not in the record would exit by itself; see `adoption.ts`.
   const children = findChildren(platform, paths.children, isKept)
+  await killOrphans(platform, dir, ({ pid }) => !children.some((child) => child.pid === pid))
   await supervisor.adopt(
     predecessor,
     new Map(children.map(({ name, pid }) => [name, adoptProcess(pid, backoffs.urgent.maxMs)])),

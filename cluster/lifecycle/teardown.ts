@@ -61,7 +61,7 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
   // The watchdog has replaced a supervisor that had to be killed.
   if (control && readControlFile(platform, clusterPaths(found.dir).control))
     return stopCluster(platform, found, isPurge)
-  await killOrphans(platform, clusterPaths(found.dir).children)
+  await killOrphans(platform, found.dir)
   await (isPurge ? endPods : stopPods)(platform, found)
 }
 

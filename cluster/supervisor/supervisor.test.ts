@@ -293,6 +293,7 @@ void t.test('a heartbeat spells a partition as 0.8.0 does, and a watchdog transl
   const child = { exited: new Promise(() => {}), send: (line: string) => lines.push(line) }
   const platform = { ...supervisor.platform, processes: { spawn: async () => child } }
   const watchdog = new Watchdog(trusted({ platform, shell: { env: {} }, dir: '/c' }), {
+    clusterId: 'abc123',
     state: () => ({ faults, views: [], epochMs: 0, kubeletEnv: undefined }),
     onChange: () => {},
   })

@@ -28,6 +28,7 @@ import { endpointOf } from '../definition/configuration.ts'
 import { machineOf } from '../definition/machine-list.ts'
 import { healthTimeoutMs } from '../host/health/health-client.ts'
 import { clusterFlag } from '../host/messages/hints.ts'
+import { childLabel } from '../host/orphans.ts'
 import { type CommandLine, type ProcessView, SupervisedProcess } from '../host/supervised-process.ts'
 import { isChange } from '../state/directory/intent.ts'
 import { type Entry, holdsMembers, Journal } from '../state/directory/journal.ts'
@@ -134,6 +135,7 @@ export class Supervisor {
     this.watchdog =
       options.watchdog &&
       new Watchdog(options.watchdog, {
+        clusterId: this.#cluster.id,
         state: () => this.#state(),
         onChange: () => this.processFiles.write(),
       })
@@ -405,6 +407,7 @@ export class Supervisor {
         ...(spec.kind === 'kubelet' ? this.#options.kubeletEnv : {}),
       },
       logFile: `${paths.logs}/${spec.name}.log`,
+      label: childLabel(this.#cluster.id, dir, spec.name),
       clock: platform.clock,
       processes: platform.processes,
       onChange: () => {

@@ -18,7 +18,7 @@ import { canOpenFiles } from '../../lib/component/descriptors.ts'
 import type { Shell } from '../host/shell.ts'
 import { Journal } from '../state/directory/journal.ts'
 import { type ControlFile, readControlFile } from '../state/directory/control-file.ts'
-import { watchdogName } from '../host/orphans.ts'
+import { childLabel, watchdogName } from '../host/orphans.ts'
 import { type ProcessView, SupervisedProcess } from '../host/supervised-process.ts'
 import { decodeFault, encodeFault, type WireFault } from './wire-fault.ts'
 
@@ -59,7 +59,10 @@ export class Watchdog {
   #control: ControlFile | undefined
   #timer: Timer | undefined
 
-  constructor(options: WatchdogOptions, supervisor: { state: () => SupervisorState; onChange: () => void }) {
+  constructor(
+    options: WatchdogOptions,
+    supervisor: { clusterId: string; state: () => SupervisorState; onChange: () => void },
+  ) {
     const { platform, shell, dir, onNote } = options
     this.#options = options
     this.#state = supervisor.state
@@ -72,6 +75,7 @@ export class Watchdog {
       }),
       env: Object.fromEntries(Object.entries(shell.env).map(([name, value = '']) => [name, value])),
       logFile: `${clusterPaths(dir).logs}/supervisor.log`,
+      label: childLabel(supervisor.clusterId, dir, watchdogName),
       clock: platform.clock,
       processes: platform.processes,
       onChange: supervisor.onChange,

@@ -57,6 +57,13 @@ export interface SpawnOptions {
    * process runs, and either may accept from it.
    */
   readonly descriptors?: readonly number[]
+  /** Lets any process of this user find the child; see `listLabelled`. Its own children do not inherit it. */
+  readonly label?: string | undefined
+}
+
+export interface LabelledProcess {
+  readonly pid: number
+  readonly label: string
 }
 
 export interface FoundProcess {
@@ -94,6 +101,8 @@ export interface Processes {
   }): Promise<ProcessResult>
   /** A running process's start time, which detects pid reuse. Undefined if there is no such process. */
   find(pid: number): FoundProcess | undefined
+  /** The processes that were spawned with a label. Absent if there is no process table. */
+  listLabelled?(): readonly LabelledProcess[]
   /** Signals a process that is not a child, or the process group `-pid`. False if it does not exist. */
   kill(pid: number, signal: string): boolean
   /**

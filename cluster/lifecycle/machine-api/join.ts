@@ -48,7 +48,7 @@ export async function enroll(platform: ClusterPlatform, shell: Shell, options: J
   prepareDirectory(platform.files, dir)
   const lock = lockDirectory(platform, { dir, name })
   try {
-    await killOrphans(platform, clusterPaths(dir).children)
+    await killOrphans(platform, dir)
     await settleRebuild({ platform, dir }, { ...options, platform })
     const existing = readClusterFile(platform.files, dir)
     const ca = `${clusterPaths(dir).pki}/store-ca.crt`

@@ -144,7 +144,7 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
       // Use SIGKILL, because on SIGTERM the old supervisor would stop the pods.
       if (old.isAlive()) await endProcess(platform, old.supervisorPid, 'SIGKILL')
       // The old watchdog would take over as soon as the upgrade has left the journal.
-      await killOrphans(platform, managed.paths.children, ({ name }) => name === watchdogName)
+      await killOrphans(platform, managed.dir, ({ name }) => name === watchdogName)
       return
     default:
       return unreachable(step)

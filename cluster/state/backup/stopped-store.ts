@@ -1,6 +1,6 @@
 /** Reads the store of a stopped cluster from copies of its members' directories. */
 import { type LogEnd, readLogEnd, salvageSnapshot } from '../../../store/index.ts'
-import { clusterPaths, processesOfKind } from '../../definition/cluster-file.ts'
+import { processesOfKind } from '../../definition/cluster-file.ts'
 import { lockDirectory } from '../directory/directory.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
@@ -23,7 +23,7 @@ export async function snapshotStopped(
   const copy = (name: string) => copyMember(platform, found, { name, to: scratch, check: () => {} })
   const lock = lockDirectory(platform, { dir, name: cluster.name })
   try {
-    await killOrphans(platform, clusterPaths(dir).children)
+    await killOrphans(platform, dir)
     if (
       new Journal(platform, dir)
         .entries()

@@ -1,7 +1,10 @@
 /** Reads the process table: from `/proc` on Linux (proc(5)), and through ps(1) elsewhere. */
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
-import type { ChildProcess, FoundProcess, ProcessExit } from '../processes.ts'
+import { readdirSync, readFileSync } from 'node:fs'
+import type { ChildProcess, FoundProcess, LabelledProcess, ProcessExit } from '../processes.ts'
+
+/** Holds a process's label, in base64url because ps(1) separates variables by spaces. */
+export const labelVariable = 'SKEDIA_PROCESS_LABEL'
 
 /**
  * The start time in an unspecified unit, for comparison only. Undefined for a missing process or a zombie.
@@ -45,6 +48,36 @@ function findByPs(pid: number): FoundProcess | undefined {
   return state === '' || state.startsWith('Z')
     ? undefined
     : { startTicks: Date.parse(`${date.join(' ')} UTC`) / 1000, state: state.slice(0, 1) }
+}
+
+/** Reads the environment with which each process started, which later changes do not affect. */
+export function listLabelled(platform: string = process.platform): readonly LabelledProcess[] {
+  const pattern = new RegExp(`(?:^|${platform === 'linux' ? '\0' : ' '})${labelVariable}=([\\w-]+)`)
+  return (platform === 'linux' ? environmentsByProc() : environmentsByPs()).flatMap(([pid, environment]) => {
+    const encoded = pattern.exec(environment)?.[1]
+    return encoded === undefined ? [] : [{ pid, label: Buffer.from(encoded, 'base64url').toString() }]
+  })
+}
+
+type Environments = readonly (readonly [pid: number, environment: string])[]
+
+function environmentsByProc(): Environments {
+  return readdirSync('/proc')
+    .filter((name) => /^\d+$/.test(name))
+    .flatMap((pid): Environments => {
+      try {
+        return [[Number(pid), readFileSync(`/proc/${pid}/environ`, 'latin1')]]
+      } catch {
+        return [] // it has exited, or belongs to another user
+      }
+    })
+}
+
+function environmentsByPs(): Environments {
+  const args = ['axeww', '-o', 'pid=', '-o', 'command=']
+  const { stdout, error } = spawnSync('/bin/ps', args, { encoding: 'latin1', maxBuffer: Infinity })
+  if (error !== undefined) throw error
+  return stdout.split('\n').map((line) => [Number.parseInt(line, 10), line])
 }
 
 /** A handle for a process that is not a child, and whose exit must therefore be polled. */

@@ -11,7 +11,7 @@ import {
   type SpawnOptions,
   systemDirectories,
 } from '../processes.ts'
-import { findProcess } from './process-table.ts'
+import { findProcess, labelVariable, listLabelled } from './process-table.ts'
 
 const outputBytesMax = 16 * 1024 * 1024
 
@@ -42,7 +42,10 @@ async function spawnChild(options: SpawnOptions): Promise<ChildProcess> {
     // The open pipe on standard input is how the child learns that this process is gone: see `parent.ts`.
     stdio: [(options.dieWithParent ?? true) ? 'pipe' : 'ignore', sink, sink, ...(options.descriptors ?? [])],
     detached: true,
-    env: environmentOf(options.env),
+    env: {
+      ...environmentOf(options.env),
+      [labelVariable]: options.label && Buffer.from(options.label).toString('base64url'),
+    },
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   })
   const exited = new Promise<ProcessExit>((resolve) =>
@@ -118,12 +121,15 @@ async function run(options: RunOptions): Promise<ProcessResult> {
 }
 
 export function createNodeProcesses(): Processes {
+  // Containers outlive their kubelet, so nothing that this process starts may inherit its label.
+  delete process.env[labelVariable]
   return {
     pid: process.pid,
     spawn: spawnChild,
     run,
     bequeathSockets: async (owner) => (await import('./socket-heir.ts')).bequeathSockets(owner),
     find: (pid) => findProcess(pid),
+    listLabelled: () => listLabelled(),
     kill: (pid, signal) => {
       // An empty pid file parses as 0. To kill(2), 0 is the caller's process group and -1 is every process.
       if (pid === 0 || pid === -1) return false

@@ -62,6 +62,7 @@ export interface HostOptions {
 
 interface StartOptions {
   readonly parent?: number
+  readonly label?: string | undefined
   /** The file that receives the process's warnings and errors. */
   readonly logFile?: string | undefined
   /** For a process in a node's network namespace: the machine's address there. */
@@ -72,6 +73,7 @@ interface Entry {
   readonly sim: SimProcess
   readonly process: HostProcess
   readonly parent: number | undefined
+  readonly label: string | undefined
   readonly exit: Deferred<ProcessExit>
 }
 
@@ -161,7 +163,7 @@ export class Host {
     return [...this.#table.values()].map(({ process }) => process)
   }
 
-  start(name: string, { parent, logFile, bridge }: StartOptions = {}): HostProcess {
+  start(name: string, { parent, label, logFile, bridge }: StartOptions = {}): HostProcess {
     const { world, lan, apiserverFor, onChange, kernel } = this.#options
     // Begin again after a boot, so that the old pids belong to other processes.
     if (this.#table.size === 0) this.#lastPid = 100
@@ -209,7 +211,7 @@ export class Host {
       end: (code) =>
         void (this.#table.get(pid)?.process === process && this.#end(pid, { code, signal: undefined })),
     }
-    this.#table.set(pid, { sim, process, parent, exit })
+    this.#table.set(pid, { sim, process, parent, label, exit })
     return process
   }
 
@@ -264,16 +266,18 @@ export class Host {
         const found = this.#table.get(other)?.process
         return found && { startTicks: found.startTicks, state: this.isPaused(other) ? 'T' : 'S' }
       },
+      listLabelled: () => [...this.#table].flatMap(([pid, { label }]) => (label ? [{ pid, label }] : [])),
       // Each process leads a group of its own, which a negative pid names.
       kill: (other, signal) => owner.isAlive && this.signal(Math.abs(other), signal),
     }
   }
 
-  #spawn(parent: number, owner: SimProcess, { command, args, output }: SpawnOptions): ChildProcess {
+  #spawn(parent: number, owner: SimProcess, { command, args, output, label }: SpawnOptions): ChildProcess {
     const logFile = typeof output === 'object' ? output.file : undefined
     const bridge = command === 'nsenter' ? /--dns-relay=(\S+)/.exec(args.join(' '))?.[1] : undefined
     const child = this.start(/(\w+)\.log$/.exec(logFile ?? '')?.[1] ?? 'child', {
       parent,
+      label,
       logFile,
       bridge,
     })
