@@ -90,7 +90,7 @@ module.exports = {
     only('trace', ['platform'], 'trace/ also runs in a browser, and knows a cluster only by its events.'),
     only('raft', ['platform', 'trace'], 'Raft must not depend on the store or Kubernetes. Declare what it needs in raft/state-machine.ts.'),
     only('store', ['platform', 'raft'], 'The store must not depend on Kubernetes.'),
-    only('api', [], 'api/ is pure and does no I/O. Pass in what it needs.', { exceptFrom: test, exceptTo: '^lib/platform/(assert|collections/memoize|encoding/(der|lookup-table|duration|protobuf/(reader|writer)|text-encoding))\\.ts$' }),
+    only('api', [], 'api/ is pure and does no I/O. Pass in what it needs.', { exceptFrom: test, exceptTo: '^lib/platform/(assert|narrowing|collections/memoize|encoding/(der|lookup-table|duration|protobuf/(reader|writer)|text-encoding))\\.ts$' }),
     only('client', ['platform', 'trace', 'api'], 'Clients reach the API server only through the API.', { exceptFrom: test }),
     only('dashboard', ['platform', 'trace', 'api', 'client'], 'Code that needs the supervisor or the store belongs in cluster/observer.'),
     only('apiserver', ['platform', 'api', 'store'], 'The apiserver must not depend on its clients.', { exceptFrom: test }),

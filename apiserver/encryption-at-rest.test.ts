@@ -134,7 +134,8 @@ void t.test(
   'a KMS plugin is called once per seed, and a replace re-encrypts after key rotation',
   async (t) => {
     const world = newWorld()
-    const [writer, reader] = [await startWithPlugin(world, 'a1'), await startWithPlugin(world, 'a2')]
+    const writer = await startWithPlugin(world, 'a1')
+    const reader = await startWithPlugin(world, 'a2')
     for (const name of ['a', 'b']) await world.call('POST', secrets, secret(name))
     t.match(await storedText(world, 'a'), /^k8s:enc:kms:v2:vault:.*first/s)
     t.notMatch(await storedText(world, 'a'), data.password)

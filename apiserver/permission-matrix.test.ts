@@ -189,9 +189,8 @@ void t.test('each identity has exactly the permissions in the matrix', async (t)
     t.same(found.join(' '), cells.join(' '), `${method} ${subpath}`)
   }
   const secrets = pathOf('secrets')
-  const [proxied, pretended] = [true, false].map((isProxy) =>
-    world.speakingFor('x', 'system:masters', isProxy),
-  )
+  const proxied = world.speakingFor('x', 'system:masters', true)
+  const pretended = world.speakingFor('x', 'system:masters', false)
   t.equal((await (await proxied)?.('GET', secrets))?.status, 200, 'headers from a front proxy are trusted')
   t.equal((await (await pretended)?.('GET', secrets))?.status, 403, 'headers from other clients are ignored')
   t.equal(

@@ -96,7 +96,8 @@ void t.test('offloads a resource after its CEL rule or policy ran long', async (
     definitionOf({ spec: { type: 'object', properties } }),
   )
   const resourceRules = [{ apiGroups: ['*'], apiVersions: ['*'], operations: ['*'], resources: ['widgets'] }]
-  const [root, metadata] = ['/apis/admissionregistration.k8s.io/v1/validatingadmission', { name: 'p' }]
+  const root = '/apis/admissionregistration.k8s.io/v1/validatingadmission'
+  const metadata = { name: 'p' }
   await world.call('POST', `${root}policies`, {
     metadata,
     spec: {

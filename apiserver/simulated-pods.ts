@@ -6,6 +6,7 @@ import { nodes } from '../lib/api/core/node.ts'
 import { asKind } from '../lib/api/meta/as-kind.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../lib/api/meta/ip-address.ts'
 import type { Node } from '../lib/api/types.ts'
+import { isDefined } from '../lib/platform/narrowing.ts'
 import { findObject, type Lookup, listObjectsOf } from './admission/lookup.ts'
 
 /** If the endpoint has no node name, its address is matched against the nodes' pod CIDRs. */
@@ -17,7 +18,8 @@ export async function isSimulatedAddress(
   if (node !== undefined) return isSimulated(asKind('Node', node))
   const address = parseIpAddress(host)
   return (await simulatedNodes(lookup))
-    .flatMap(({ spec }) => parseIpBlock(spec?.podCIDR ?? '') ?? [])
+    .map(({ spec }) => parseIpBlock(spec?.podCIDR ?? ''))
+    .filter(isDefined)
     .some((block) => address !== undefined && isInBlock(block, address))
 }
 

@@ -17,7 +17,11 @@ export function componentCommand(main: EntryPoint): Subcommand {
     await main.run(platformOf(shell), shell.args.slice(1))
     return exitCodes.ok
   }
-  return { define: (command, choose) => void main.defineFlags(command).action(() => choose(run)) }
+  return {
+    define: (command, choose) => {
+      main.defineFlags(command).action(() => choose(run))
+    },
+  }
 }
 
 function platformOf(shell: Shell): ComponentPlatform {
@@ -45,7 +49,14 @@ function stopRequest(shell: Shell, platform: Platform): Promise<undefined> {
     shell.onSignal('SIGINT', stop)
     // Only under a supervisor does the end of standard input mean that the parent has exited.
     if (shell.env['SKEDIA_SUPERVISED'] !== '1') return
-    const [dir, exit] = [shell.env['SKEDIA_ADOPTABLE'], () => shell.exit(exitCodes.ok)]
-    watchParent(dir ? () => void untilAbandoned(platform, dir).finally(exit) : exit)
+    const dir = shell.env['SKEDIA_ADOPTABLE']
+    const exit = () => shell.exit(exitCodes.ok)
+    watchParent(
+      dir
+        ? () => {
+            void untilAbandoned(platform, dir).finally(exit)
+          }
+        : exit,
+    )
   })
 }

@@ -78,7 +78,8 @@ async function startAdditions(
     isOnlyReplica: true,
   })
   const kubelets = Array.from({ length: nodeCount }, (_, index) => {
-    const [nodeName, podCidr] = [`n${index + 1}`, `10.244.${index + 1}.0/24`]
+    const nodeName = `n${index + 1}`
+    const podCidr = `10.244.${index + 1}.0/24`
     const rootDir = `/simulated/${nodeName}`
     return startKubelet(
       { ...platform, random: platform.random.fork(nodeName) },

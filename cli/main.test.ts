@@ -129,9 +129,8 @@ void t.test('all unknown flags are reported at once', async (t) => {
 })
 
 void t.test('a suggested command begins as the user began, except in JSON', async (t) => {
-  const [text, json] = [[], ['--json']].map((flags) =>
-    fakeShell({ args: ['stop', ...flags], env: { npm_command: 'exec' } }),
-  )
+  const text = fakeShell({ args: ['stop', ...[]], env: { npm_command: 'exec' } })
+  const json = fakeShell({ args: ['stop', ...['--json']], env: { npm_command: 'exec' } })
   for (const shell of [text, json]) await main(defined(shell, 'a shell'))
   t.match(text?.err.join(''), /fix +npx skedia down --help\n +npx skedia kill --help\n/)
   t.equal(JSON.parse(json?.out.join('') ?? '').fix[0].command, 'skedia down --help')

@@ -16,6 +16,7 @@ import { schemaType } from '../lib/api/cel/schema-type.ts'
 import { isObject } from '../lib/api/meta/json.ts'
 import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../lib/api/persisted.ts'
 import type { ValidatingAdmissionPolicyStatus } from '../lib/api/types.ts'
+import { isDefined } from '../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
@@ -24,21 +25,23 @@ export function typesOf(
   policy: ValidatingAdmissionPolicy,
   definitions: readonly CustomResourceDefinition[],
 ): readonly ResourceType[] {
-  return namedResources(policy.spec ?? {}).flatMap((named) => {
-    const builtIn = findKind(named.group, named.version, named.resource)
-    if (builtIn !== undefined) {
-      return [{ ...named, kind: builtIn.kind, type: definitionType(builtIn.definition) }]
-    }
-    const definition = definitions.find(
-      ({ spec }) => spec.group === named.group && spec.names.plural === named.resource,
-    )
-    const version = definition?.spec.versions.find(({ name }) => name === named.version)
-    const schema: unknown = version?.schema?.openAPIV3Schema
-    const type = isObject(schema) ? schemaType(schema, { isResource: true }) : undefined
-    return definition === undefined || type === undefined
-      ? []
-      : [{ ...named, kind: definition.spec.names.kind, type }]
-  })
+  return namedResources(policy.spec ?? {})
+    .map((named) => {
+      const builtIn = findKind(named.group, named.version, named.resource)
+      if (builtIn !== undefined) {
+        return { ...named, kind: builtIn.kind, type: definitionType(builtIn.definition) }
+      }
+      const definition = definitions.find(
+        ({ spec }) => spec.group === named.group && spec.names.plural === named.resource,
+      )
+      const version = definition?.spec.versions.find(({ name }) => name === named.version)
+      const schema: unknown = version?.schema?.openAPIV3Schema
+      const type = isObject(schema) ? schemaType(schema, { isResource: true }) : undefined
+      return definition === undefined || type === undefined
+        ? undefined
+        : { ...named, kind: definition.spec.names.kind, type }
+    })
+    .filter(isDefined)
 }
 
 /** The desired status, or undefined if this generation has already been checked. Pure. */

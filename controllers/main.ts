@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { parseIpBlock, sizeOfBlock } from '../lib/api/meta/ip-address.ts'
 import { createAccountClients } from '../lib/client/index.ts'
 import { readFlagFile } from '../lib/component/flag-file.ts'
+import { isDefined } from '../lib/platform/narrowing.ts'
 import { startControllerManager } from './index.ts'
 import type { Platform } from '../lib/platform/platform.ts'
 import {
@@ -191,7 +192,11 @@ function podRangesOf({
 }: ControllerManagerFlags): string | undefined {
   if (allocateNodeCidrs === false) return undefined
   if (allocateNodeCidrs && !clusterCidr) throw new Error('--allocate-node-cidrs requires --cluster-cidr')
-  const blocksOf = (list = '') => list.split(',').flatMap((cidr) => parseIpBlock(cidr) ?? [])
+  const blocksOf = (list = '') =>
+    list
+      .split(',')
+      .map((cidr) => parseIpBlock(cidr))
+      .filter(isDefined)
   for (const a of blocksOf(clusterCidr))
     for (const b of blocksOf(serviceClusterIpRange))
       if (a.family === b.family && a.first < b.first + sizeOfBlock(b) && b.first < a.first + sizeOfBlock(a))

@@ -7,6 +7,7 @@ import { nodes } from '../lib/api/core/node.ts'
 import { formatIpAddress, type IpBlock, parseIpBlock, sizeOfBlock } from '../lib/api/meta/ip-address.ts'
 import type { Node } from '../lib/api/persisted.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
+import { isDefined } from '../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext, ControllerManagerConfig } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
@@ -24,7 +25,7 @@ export function poolsOf({
   nodeCidrMaskSizes,
 }: Pick<ControllerManagerConfig, 'clusterCidr' | 'nodeCidrMaskSizes'>): readonly Pool[] {
   const cidrs = clusterCidr ? clusterCidr.split(',') : []
-  const blocks = cidrs.flatMap((cidr) => parseIpBlock(cidr) ?? [])
+  const blocks = cidrs.map((cidr) => parseIpBlock(cidr)).filter(isDefined)
   if (new Set(blocks.map(({ family }) => family)).size < cidrs.length)
     throw new Error(
       `cluster CIDR "${clusterCidr}" must be one range per IP family, such as 10.244.0.0/16,fd00::/48`,
@@ -42,17 +43,22 @@ export function poolsOf({
 
 /** The first range of each pool that does not overlap `taken`; undefined if a pool is exhausted. Pure. */
 export function freeRanges(pools: readonly Pool[], taken: readonly string[]): readonly string[] | undefined {
-  const used = taken.flatMap((cidr) => parseIpBlock(cidr) ?? []).sort((a, b) => (a.first < b.first ? -1 : 1))
-  const ranges = pools.flatMap(({ block, maskSize }) => {
-    const size = sizeOfBlock({ ...block, prefixLength: maskSize })
-    let value = block.first
-    for (const other of used.filter(({ family }) => family === block.family)) {
-      const end = other.first + sizeOfBlock(other)
-      if (other.first < value + size && end > value) value = ((end + size - 1n) / size) * size
-    }
-    const isInside = value < block.first + sizeOfBlock(block)
-    return isInside ? [`${formatIpAddress({ family: block.family, value })}/${maskSize}`] : []
-  })
+  const used = taken
+    .map((cidr) => parseIpBlock(cidr))
+    .filter(isDefined)
+    .sort((a, b) => (a.first < b.first ? -1 : 1))
+  const ranges = pools
+    .map(({ block, maskSize }) => {
+      const size = sizeOfBlock({ ...block, prefixLength: maskSize })
+      let value = block.first
+      for (const other of used.filter(({ family }) => family === block.family)) {
+        const end = other.first + sizeOfBlock(other)
+        if (other.first < value + size && end > value) value = ((end + size - 1n) / size) * size
+      }
+      const isInside = value < block.first + sizeOfBlock(block)
+      return isInside ? `${formatIpAddress({ family: block.family, value })}/${maskSize}` : undefined
+    })
+    .filter(isDefined)
   return ranges.length === pools.length ? ranges : undefined
 }
 

@@ -97,7 +97,7 @@ function findGoneNodes(context: ControllerContext, pods: readonly Pod[]): Readon
   for (const { metadata } of context.read(nodes).list()) missing.delete(metadata.name)
   for (const name of sinceMs.keys()) if (!missing.has(name)) sinceMs.delete(name)
   for (const name of missing) if (!sinceMs.has(name)) sinceMs.set(name, nowMs)
-  return new Set([...sinceMs].flatMap(([name, atMs]) => (nowMs - atMs >= quarantineMs ? [name] : [])))
+  return new Set([...sinceMs].filter(([, atMs]) => nowMs - atMs >= quarantineMs).map(([name]) => name))
 }
 
 /** Force-deletes a pod. A non-terminal one is first marked Failed, so that its owner counts the failure. */

@@ -15,6 +15,7 @@ import type { Node, Pod } from '../lib/api/persisted.ts'
 import type { Taint } from '../lib/api/types.ts'
 import { keyOf } from '../lib/client/index.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
+import { isDefined } from '../lib/platform/narrowing.ts'
 import type {
   ConfirmedContext,
   Controller,
@@ -110,12 +111,14 @@ function datedTaints(
  * seconds here, and each new one must not restart the pod's toleration.
  */
 function dueMs(pod: Pod, taints: readonly SeenTaint[], nowMs: number): number | undefined {
-  const times = taints.flatMap((taint) => {
-    const bySight = evictionMs(pod, [taint], nowMs)
-    if (bySight === undefined || taint.inheritedAt === undefined) return bySight ?? []
-    const byRecord = evictionMs(pod, [{ ...taint, timeAdded: taint.inheritedAt }], nowMs) ?? bySight
-    return Math.min(bySight, Math.max(byRecord, (parseTime(taint.timeAdded) ?? nowMs) + takeoverGraceMs))
-  })
+  const times = taints
+    .map((taint) => {
+      const bySight = evictionMs(pod, [taint], nowMs)
+      if (bySight === undefined || taint.inheritedAt === undefined) return bySight
+      const byRecord = evictionMs(pod, [{ ...taint, timeAdded: taint.inheritedAt }], nowMs) ?? bySight
+      return Math.min(bySight, Math.max(byRecord, (parseTime(taint.timeAdded) ?? nowMs) + takeoverGraceMs))
+    })
+    .filter(isDefined)
   return times.length > 0 ? Math.min(...times) : undefined
 }
 
@@ -142,7 +145,7 @@ async function reconcile(
   const later = [...timesMs].filter(([, atMs]) => atMs > nowMs)
   sometimes('taint eviction: a toleration delays an eviction', later.length > 0)
   memory.pending = new Map(later.map(([pod]) => [uidOf(pod), pod]))
-  const due = [...timesMs].flatMap(([pod, atMs]) => (atMs <= nowMs ? [pod] : []))
+  const due = [...timesMs].filter(([, atMs]) => atMs <= nowMs).map(([pod]) => pod)
   const confirmed = due.length > 0 ? context.confirm() : undefined
   if (confirmed) {
     const errors = await inBatches(due, async (pod) => {

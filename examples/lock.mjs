@@ -4,7 +4,8 @@ import fc from 'fast-check'
 import { linearizable, simulate } from 'skedia/testing'
 
 const isFenced = process.argv.includes('--fenced')
-const [lockKey, counterKey] = [Buffer.from('/mine/lock'), Buffer.from('/mine/counter')]
+const lockKey = Buffer.from('/mine/lock')
+const counterKey = Buffer.from('/mine/counter')
 
 /** Waits for the lock. The token is the revision at which this holder created the key. */
 async function acquire({ store, sleep }) {

@@ -21,6 +21,7 @@ import {
 } from '../lib/client/index.ts'
 import { AssertionFailed, messageOf } from '../lib/platform/assert.ts'
 import { pollingClock, sleep } from '../lib/platform/clock.ts'
+import { isDefined } from '../lib/platform/narrowing.ts'
 import { type Listener, NetworkError } from '../lib/platform/network.ts'
 import type { Component } from '../lib/platform/platform.ts'
 import { TaskGroup } from '../lib/platform/async/tasks.ts'
@@ -215,10 +216,12 @@ class RunningKubelet implements Kubelet {
     const isLasting = this.#obstacle && clock.monotonicMs() - this.#obstacle.sinceMs > obstacleGraceMs
     return nodeProblems(this.#context, {
       pressures: this.#eviction.states(),
-      podFailures: this.#manager.pods.flatMap(({ metadata }) => {
-        const failure = this.#manager.worker(metadata.uid)?.nodeFailure
-        return failure === undefined ? [] : `pod ${metadata.namespace}/${metadata.name}: ${failure}`
-      }),
+      podFailures: this.#manager.pods
+        .map(({ metadata }) => {
+          const failure = this.#manager.worker(metadata.uid)?.nodeFailure
+          return failure === undefined ? undefined : `pod ${metadata.namespace}/${metadata.name}: ${failure}`
+        })
+        .filter(isDefined),
       obstacle: isLasting && this.#context.mayStart() ? this.#obstacle?.text : undefined,
     })
   }
@@ -299,9 +302,8 @@ class RunningKubelet implements Kubelet {
     this.#noteObstacle(node)
     const isNew = old?.metadata.uid !== node.metadata.uid
     if (isNew) this.#drivers?.republish()
-    const [before, now] = [isNew ? undefined : old, node].map(
-      (one) => one?.metadata.annotations?.[devicesAnnotation],
-    )
+    const before = (isNew ? undefined : old)?.metadata.annotations?.[devicesAnnotation]
+    const now = node?.metadata.annotations?.[devicesAnnotation]
     if (!this.#context.isSimulated || before === now) return
     this.#tasks.run('simulated devices', async (signal) => {
       for (; ; await sleep(this.#parts.platform.clock, filesPeriodMs, signal)) {

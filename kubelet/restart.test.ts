@@ -138,7 +138,9 @@ t.test('a container that ends with its node starts again at once, however often 
 t.test('a pod whose checkpoint is lost keeps its container and its volumes', async (t) => {
   const { node } = await nodeWithVolumes()
   const before = await node.host.runtime.list()
-  node.host.volumes.removePod = async () => void t.fail('the volumes are removed')
+  node.host.volumes.removePod = async () => {
+    t.fail('the volumes are removed')
+  }
   await restart(node, () => node.host.checkpoints.remove('uid-web'))
   t.same(await node.host.runtime.list(), before)
   t.equal((await node.host.network.list()).length, 1)

@@ -70,13 +70,18 @@ class Interaction {
       campaign: (w) => this.#eachMember(w, (member) => member.core.campaign(this.cluster.nowMs)),
       tick: (w) => this.#tick(w),
       run: (w) => this.#run(w),
-      pass: ([ms]) => void (this.cluster.nowMs += Number(ms)),
+      pass: ([ms]) => {
+        this.cluster.nowMs += Number(ms)
+      },
       process: (w) => this.#eachMember(w, (member) => this.#process(member)),
       sync: (w) => this.#sync(w),
       deliver: (w) => this.#take(w, (message) => this.cluster.deliver(message)),
       'deliver-unreported': (w) => this.#take(w, (message) => this.cluster.deliverUnreported(message)),
       lose: (w) => this.#take(w, (message) => this.cluster.lose(message)),
-      double: (w) => this.#take(w, (message) => void this.cluster.network.push(message, message)),
+      double: (w) =>
+        this.#take(w, (message) => {
+          this.cluster.network.push(message, message)
+        }),
       stabilize: (w) => this.#stabilize(w),
       propose: (w) => this.#propose(w),
       read: (w) => this.#eachMember(w, (member) => this.#lines.push(`read ${this.cluster.read(member)}`)),
@@ -130,7 +135,9 @@ class Interaction {
       maxInflightBytes: number('inflight-bytes', defaults.maxInflightBytes),
       maxMessageBytes: number('message-bytes', defaults.maxMessageBytes),
     }
-    const trace = (line: string) => void this.#lines.push(line)
+    const trace = (line: string) => {
+      this.#lines.push(line)
+    }
     this.#cluster = new RawCluster({ seed: 1n, core, voters, learners: ids.slice(voters.length), trace })
   }
 

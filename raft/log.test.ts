@@ -180,7 +180,8 @@ void t.test('a log that evicts applied entries behaves like one that keeps them 
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), (steps) => {
       const small = logWithStorage(80)
-      const [whole, subject] = [log([]), small.subject]
+      const whole = log([])
+      const subject = small.subject
       let term = 1
       for (const { operation, by } of steps) {
         if (operation === 'replace') term += 1
@@ -198,7 +199,8 @@ void t.test('a log that evicts applied entries behaves like one that keeps them 
             each.compactTo(toLogIndex(Math.min(each.appliedIndex, each.firstIndex + by)))
         }
         for (let index = 0; index <= whole.lastIndex + 1; index += 1) {
-          const [found, expected] = [subject, whole].map((each) => each.termAt(toLogIndex(index)))
+          const found = subject.termAt(toLogIndex(index))
+          const expected = whole.termAt(toLogIndex(index))
           assert(found === expected, () => `term ${found} at ${index}, not ${expected}`)
         }
         const ends = [subject, whole].map((each) => `${each.firstIndex} ${each.lastTerm}`)
@@ -207,9 +209,11 @@ void t.test('a log that evicts applied entries behaves like one that keeps them 
         while (subject.firstIndex + found.length <= subject.lastIndex) {
           found.push(...subject.slice(toLogIndex(subject.firstIndex + found.length), 25))
         }
-        const [actual, expected] = [found, whole.slice(whole.firstIndex, 1e9)].map((all) =>
-          all.map(({ index, term }) => `${index}/${term}`).join(),
-        )
+        const actual = found.map(({ index, term }) => `${index}/${term}`).join()
+        const expected = whole
+          .slice(whole.firstIndex, 1e9)
+          .map(({ index, term }) => `${index}/${term}`)
+          .join()
         assert(actual === expected, () => `entries ${actual}, not ${expected}`)
       }
       reads += small.reads()

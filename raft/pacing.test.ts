@@ -53,7 +53,8 @@ function steady(): Subject {
 
 t.test('a peer outside the fastest quorum receives entries in batches', async (t) => {
   const sent = write(steady(), { everyMs: 2, forMs: 30 })
-  const [fastest, lagging] = [other, third].map((id) => sent.filter((each) => each.startsWith(`${id}:`)))
+  const fastest = sent.filter((each) => each.startsWith(`${other}:`))
+  const lagging = sent.filter((each) => each.startsWith(`${third}:`))
   t.equal(fastest?.length, 15, 'one append per entry, and none just for the commit index')
   t.match(lagging, { length: 5 })
   t.match(lagging?.[1], /^3:\d+-\d+$/)

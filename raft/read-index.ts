@@ -142,7 +142,7 @@ export function dropReads(state: RaftState, contexts: ReadonlySet<number>): void
 /** Requeues local reads after losing leadership. Peers retry their own reads. */
 export function requeueLeaderReads(state: RaftState, leader: LeaderRole): void {
   const requests = [...(leader.readRound?.requests ?? []), ...leader.readQueue]
-  const own = requests.flatMap((request) => (request.kind === 'own' ? [request.context] : []))
+  const own = requests.filter((request) => request.kind === 'own').map((request) => request.context)
   sometimes('raft: a leader steps down with reads in flight', own.length > 0)
   state.reads.waiting = [...own, ...state.reads.waiting]
 }

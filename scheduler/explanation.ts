@@ -4,6 +4,7 @@
  */
 import { fieldOf, isArray } from '../lib/api/meta/json.ts'
 import type { Event } from '../lib/api/types.ts'
+import { isDefined } from '../lib/platform/narrowing.ts'
 import type { NodeInfo } from './cache/node-info.ts'
 import { totalAt } from './framework/framework.ts'
 import type { Rejection } from './framework/rejection.ts'
@@ -131,9 +132,9 @@ function summaryOf({ chosen, counts, plugins, fitting, refused }: Explanation): 
   const scored = ({ node, total, scores }: FittingNode): string => {
     const verdict = `${node} ${node === chosen ? 'was chosen' : 'fits'}`
     if (plugins.length === 0) return `${verdict} without scoring.`
-    const parts = plugins.flatMap(({ name, weight }, index) =>
-      differs[index] ? [`${name} ${scores[index]}x${weight}`] : [],
-    )
+    const parts = plugins
+      .map(({ name, weight }, index) => (differs[index] ? `${name} ${scores[index]}x${weight}` : undefined))
+      .filter(isDefined)
     return `${verdict} with score ${total} (${parts.join(', ') || 'a tie'}).`
   }
   const sentences = [

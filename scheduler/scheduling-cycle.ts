@@ -5,6 +5,7 @@
  *
  * Source: `pkg/scheduler/schedule_one.go`.
  */
+import { isDefined } from '../lib/platform/narrowing.ts'
 import type { Random } from '../lib/platform/random.ts'
 import type { NodeInfo } from './cache/node-info.ts'
 import type { PodInfo } from './cache/pod-info.ts'
@@ -89,7 +90,9 @@ async function findFeasible(cycle: Cycle): Promise<Found> {
     const feasible = await filterNodes(cycle, [nominated], new Map())
     if (feasible.length > 0) return { feasible, diagnosis: blank }
   }
-  const candidates = nodeNames ? [...nodeNames].flatMap((name) => snapshot.get(name) ?? []) : snapshot.nodes
+  const candidates = nodeNames
+    ? [...nodeNames].map((name) => snapshot.get(name)).filter(isDefined)
+    : snapshot.nodes
   const feasible = await filterNodes(cycle, candidates, rejections)
   const isEachLookedAt = feasible.length + rejections.size === candidates.length
   return { feasible, diagnosis: { ...blank, absentRejection: isEachLookedAt ? absent : undefined } }

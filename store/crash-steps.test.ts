@@ -65,7 +65,9 @@ class CrashRun {
     const member = this.#member
     let isEnded = false
     const starting = this.cluster.startMember(member).then(
-      () => void (isEnded = true),
+      () => {
+        isEnded = true
+      },
       (error: unknown) => {
         if (!this.points.isDown) throw error
       },

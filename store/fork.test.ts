@@ -57,7 +57,8 @@ async function revert(seed: number, { oldElections, oldWrites }: Omit<Shape, 'ne
   await write(cluster, 'common', 1)
   const intact = await cluster.waitForLeader()
   const followers = cluster.members.filter((at) => at !== intact)
-  const [reverted, behind] = [defined(followers[0], 'follower'), defined(followers[1], 'follower')]
+  const reverted = defined(followers[0], 'follower')
+  const behind = defined(followers[1], 'follower')
   const copies = [reverted.process.machine.disk.saveCopy('/data'), reverted.host.saveCopy()]
   cluster.kill(behind)
   for (let count = 0; count < oldElections; count += 1) {

@@ -83,7 +83,8 @@ void t.test('a transaction that compares and sorts every key takes turns, and no
     .sort((a, b) => Number(digitOf(b)) - Number(digitOf(a)))
     .map(keyOf)
   const keys = response.results
-    .flatMap((result) => (result.type === 'range' ? result.kvs : []))
+    .filter((result) => result.type === 'range')
+    .flatMap((result) => result.kvs)
     .map(({ key }) => text(key))
   t.equal(keys.join(), expected.join())
   t.equal(response.revision, revision)

@@ -40,7 +40,10 @@ certification. See [how they were made](../../test/conformance/README.md), and t
 function groupedRows(pairs: readonly (readonly [string, string])[]): string[][] {
   return [...new Set(pairs.map(([group]) => group))].map((group) => [
     group,
-    pairs.flatMap(([other, name]) => (other === group ? name : [])).join(', '),
+    pairs
+      .filter(([other]) => other === group)
+      .map(([, name]) => name)
+      .join(', '),
   ])
 }
 

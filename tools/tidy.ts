@@ -3,6 +3,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { isDefined } from '../lib/platform/narrowing.ts'
 import { moduleNames, sourcePaths } from './sources.ts'
 
 const root = process.cwd()
@@ -140,9 +141,11 @@ function checkCommentWidths(sources: readonly Source[]): string[] {
   return sources
     .filter((source) => !source.isGenerated)
     .flatMap(({ path, lines }) =>
-      lines.flatMap((line, index) =>
-        isTooWide(line) ? [`${path}:${index + 1}: a comment wider than ${width} columns`] : [],
-      ),
+      lines
+        .map((line, index) =>
+          isTooWide(line) ? `${path}:${index + 1}: a comment wider than ${width} columns` : undefined,
+        )
+        .filter(isDefined),
     )
 }
 

@@ -13,7 +13,7 @@ export function answerAlias(aliases: readonly HostAlias[], question: Question): 
   const patterns = [name, ...labels.slice(1).map((_, at) => `*.${labels.slice(at + 1).join('.')}`)]
   const best = patterns.find((pattern) => aliases.some(([alias]) => alias === pattern))
   if (best === undefined) return undefined
-  const targets = aliases.flatMap(([alias, target]) => (alias === best ? [target] : []))
+  const targets = aliases.filter(([alias]) => alias === best).map(([, target]) => target)
   const other = targets.find((target) => parseIpAddress(target) === undefined)
   if (other === undefined) return withAddresses(question, targets)
   return {

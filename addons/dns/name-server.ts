@@ -62,7 +62,8 @@ export class NameServer {
     const answer = await this.#answer(query, from)
     const reply =
       answer instanceof Uint8Array ? truncatedTo(answer, sizeMax) : writeReply(query, answer, sizeMax)
-    const [isIpv6, durationMs] = [from.host.includes(':'), clock.monotonicMs() - startMs]
+    const isIpv6 = from.host.includes(':')
+    const durationMs = clock.monotonicMs() - startMs
     this.#options.onAnswered?.({
       type: query.question.type,
       transport,

@@ -94,14 +94,14 @@ export function ipvsFirewall(
       (server) => `-A KUBE-IPVS-MASQ -m ipvs --vaddr ${server} --vproto ${protocol} -j ${target}`,
     )
   })
-  const guards = services.flatMap(({ guardedIps, sourceRanges, protocol, port }) =>
-    sourceRanges.length === 0
-      ? []
-      : guardedIps.flatMap((ip) => {
-          const to = `-A KUBE-IPVS-GUARD -d ${ip}/32 -p ${protocol} -m ${protocol} --dport ${port}`
-          return [...sourceRanges.map((range) => `${to} -s ${range} -j RETURN`), `${to} -j DROP`]
-        }),
-  )
+  const guards = services
+    .filter(({ sourceRanges }) => sourceRanges.length > 0)
+    .flatMap(({ guardedIps, sourceRanges, protocol, port }) =>
+      guardedIps.flatMap((ip) => {
+        const to = `-A KUBE-IPVS-GUARD -d ${ip}/32 -p ${protocol} -m ${protocol} --dport ${port}`
+        return [...sourceRanges.map((range) => `${to} -s ${range} -j RETURN`), `${to} -j DROP`]
+      }),
+    )
   const lines = [
     '*filter',
     ':KUBE-IPVS-GUARD - [0:0]',

@@ -53,7 +53,8 @@ export class KernelTable {
 
   /** Reads the table, so that the next `apply` undoes any changes by other programs. */
   async verify(): Promise<void> {
-    const [content, reference] = [this.#content, this.#reference]
+    const content = this.#content
+    const reference = this.#reference
     if (typeof content === 'string') return
     const present = await this.#read()
     if (present === undefined || reference === undefined) {

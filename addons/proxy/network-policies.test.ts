@@ -77,7 +77,9 @@ void t.test('rules follow policies and pods, and are removed with the last polic
 
 void t.test('a flush is reported as soon as a change of the policies reveals it', async (t) => {
   let missing = 0
-  const { world, kernel, recorded } = await setup(7n, () => void (missing += 1))
+  const { world, kernel, recorded } = await setup(7n, () => {
+    missing += 1
+  })
   world.api.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Ingress'] }))
   await recorded('ingress-pods { 10.244.1.5', 'the first pod')
   world.api.set(pods, podOf('db', '10.244.1.6'))

@@ -6,6 +6,7 @@
  * chain in the transaction that removes its last reference.
  */
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { NftChain, NftTable } from './nftables.ts'
 
 /** A table's family and name, and its comment. */
@@ -82,7 +83,8 @@ export function halvesOf(script: string): readonly string[] | undefined {
   const names = lines.map((line) => line.split(' ', 5)[4])
   const middle = Math.ceil(lines.length / 2)
   const [nearest = middle] = names
-    .flatMap((name, at) => (at > 0 && name !== names[at - 1] ? at : []))
+    .map((name, at) => (at > 0 && name !== names[at - 1] ? at : undefined))
+    .filter(isDefined)
     .sort((one, other) => Math.abs(one - middle) - Math.abs(other - middle))
   return [lines.slice(0, nearest), lines.slice(nearest)].map(joined)
 }

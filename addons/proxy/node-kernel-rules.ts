@@ -68,10 +68,8 @@ export function createKernelRules(processes: Processes, options: KernelOptions =
       await run('iptables-restore', ['--noflush', '-w', '5'], input)
     },
     async iptablesSave() {
-      const [nat, filter] = [
-        await run('iptables-save', ['-t', 'nat']),
-        await run('iptables-save', ['-t', 'filter']),
-      ]
+      const nat = await run('iptables-save', ['-t', 'nat'])
+      const filter = await run('iptables-save', ['-t', 'filter'])
       return `\n${nat.stdout}\n${filter.stdout}`
     },
     async listIpvs() {

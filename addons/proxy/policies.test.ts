@@ -53,12 +53,12 @@ function rulesOf(...policies: readonly NetworkPolicy[]): readonly string[] {
     ...[...table.maps].flatMap(([name, { verdicts }]) =>
       [...verdicts].map(([key, verdict]) => `${name}: ${key} ${verdict}`),
     ),
-    ...[...table.sets].flatMap(([name, { elements = [] }]) =>
-      name.includes('/') ? [`${name}: ${elements.join(', ')}`] : [],
-    ),
-    ...[...table.chains].flatMap(([name, { hook, rules }]) =>
-      hook ? [] : rules.map((rule) => `${name}: ${rule}`),
-    ),
+    ...[...table.sets]
+      .filter(([name]) => name.includes('/'))
+      .map(([name, { elements = [] }]) => `${name}: ${elements.join(', ')}`),
+    ...[...table.chains]
+      .filter(([, { hook }]) => !hook)
+      .flatMap(([name, { rules }]) => rules.map((rule) => `${name}: ${rule}`)),
   ]
 }
 

@@ -15,6 +15,7 @@ import type {
   NetworkPolicyPort,
   Pod,
 } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 
 export type Direction = 'ingress' | 'egress'
 
@@ -107,7 +108,7 @@ export function admitsHost(
   { host, protocol, port }: { readonly host: string; readonly protocol: string; readonly port: number },
 ): boolean {
   const facts = { policies, pods: [pod], namespaces: new Map(), nodeName: pod.nodeName }
-  const selected = policies.flatMap((policy) => resolvePolicy(facts, policy, 'ingress') ?? [])
+  const selected = policies.map((policy) => resolvePolicy(facts, policy, 'ingress')).filter(isDefined)
   const isNamed = (named: NamedPort): boolean => named.protocol === protocol && named.port === port
   const admits = (rule: AllowRule) =>
     allowsHost(rule, [host]) && (allowsPort(rule, protocol, port) || rule.ports?.named.some(isNamed))
@@ -182,9 +183,11 @@ function allowRuleOf(rule: {
         ? undefined
         : {
             addresses: addressesOf(pods),
-            blocks: peers.flatMap(({ ipBlock }) =>
-              ipBlock ? [{ cidr: ipBlock.cidr, except: ipBlock.except ?? [] }] : [],
-            ),
+            blocks: peers
+              .map(({ ipBlock }) =>
+                ipBlock ? { cidr: ipBlock.cidr, except: ipBlock.except ?? [] } : undefined,
+              )
+              .filter(isDefined),
           },
     ports: ports.length === 0 ? undefined : { ranges, named },
   }

@@ -123,10 +123,8 @@ void t.test('without any backend the start fails with advice', async (t) => {
 
 void t.test('a UDP flow stays for as long as its endpoint serves', async (t) => {
   const { world, kernel } = await setup(6n)
-  const [service, nodePort] = [
-    { ip: '10.96.0.10', port: 53 },
-    { ip: '10.64.0.11', port: 30053 },
-  ]
+  const service = { ip: '10.96.0.10', port: 53 }
+  const nodePort = { ip: '10.64.0.11', port: 30053 }
   const flows = {
     first: { original: service, actual: { ip: '10.244.1.5', port: 53 } },
     second: { original: nodePort, actual: { ip: '10.244.1.6', port: 53 } },
@@ -137,7 +135,9 @@ void t.test('a UDP flow stays for as long as its endpoint serves', async (t) => 
   for (const flow of Object.values(flows)) kernel.flows.add(flow)
   const left = async () => {
     await world.run(1_000)
-    return Object.entries(flows).flatMap(([name, flow]) => (kernel.flows.has(flow) ? name : []))
+    return Object.entries(flows)
+      .filter(([, flow]) => kernel.flows.has(flow))
+      .map(([name]) => name)
   }
   const setEndpoints = (...others: Parameters<typeof sliceOf>[1]) =>
     world.api.set(

@@ -144,9 +144,9 @@ function nodeAddresses({ informers, nodeName }: ProxyConfig): readonly string[] 
   const node = informers
     .for(nodes, { fieldSelector: `metadata.name=${nodeName}` })
     .orEmpty.get(undefined, nodeName)
-  return (node?.status?.addresses ?? []).flatMap(({ type, address }) =>
-    type === 'InternalIP' && !address.includes(':') ? [address] : [],
-  )
+  return (node?.status?.addresses ?? [])
+    .filter(({ type, address }) => type === 'InternalIP' && !address.includes(':'))
+    .map(({ address }) => address)
 }
 
 /** Only the nftables backend supports IPv6. */

@@ -160,7 +160,10 @@ for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, 
 
 void t.test('a table is observed, and changed in place', async (t) => {
   const scripts: string[] = []
-  const nft = (script: string) => kernel.nft(script).then(() => void scripts.push(script))
+  const nft = (script: string) =>
+    kernel.nft(script).then(() => {
+      scripts.push(script)
+    })
   const service = serviceOf({ name: 'web', nodePort: 30080, spec: { sessionAffinity: 'ClientIP' } })
   const other = serviceOf({ name: 'other', clusterIP: '10.96.0.11' })
   const sync = async (backend: Backend) => {
@@ -313,7 +316,8 @@ void t.test(
   async (t) => {
     const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
     const write = createBalancerRules(platform, kernel, 'balancers')
-    const [address, pod] = ['10.96.0.77', node.podIp(1)]
+    const address = '10.96.0.77'
+    const pod = node.podIp(1)
     const targets = [{ ip: pod, port: 8080 }]
     const port = { id: 'web', address, protocol: 'udp', port: 80, affinitySeconds: undefined } as const
     t.teardown(() => write([], false))

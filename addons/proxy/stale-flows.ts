@@ -43,7 +43,8 @@ export class FlowCleaner {
     hasMoreChanges = false,
   ): Promise<void> {
     const next = frontendsOf(services)
-    const [previous, overdue] = [this.#latest, this.#uncleaned]
+    const previous = this.#latest
+    const overdue = this.#uncleaned
     this.#latest = next
     if (!overdue && !canStrandFlows(previous, next) && (!isPeriodic || next.size === 0)) return
     const known = new Map([...(overdue ?? previous), ...next])
@@ -62,9 +63,8 @@ export class FlowCleaner {
 /** Whether an endpoint has gone, or a frontend may have had flows before it had an endpoint. */
 function canStrandFlows(previous: Frontends, next: Frontends): boolean {
   return [...new Set([...previous.keys(), ...next.keys()])].some((key) => {
-    const [before, after] = [previous, next].map((one) =>
-      one.get(key)?.map(({ ip, port }) => `${ip} ${port}`),
-    )
+    const before = previous.get(key)?.map(({ ip, port }) => `${ip} ${port}`)
+    const after = next.get(key)?.map(({ ip, port }) => `${ip} ${port}`)
     const kept = new Set(after)
     return (
       before === undefined || (before.length === 0 ? kept.size > 0 : before.some((one) => !kept.has(one)))

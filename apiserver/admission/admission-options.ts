@@ -103,11 +103,12 @@ function podSecurityAt(value: unknown, at: string): PodSecurityConfig {
     `${at}.defaults`,
     modes.flatMap((mode) => [mode, `${mode}-version`]),
   )
-  const labels = Object.entries(settings).flatMap(([field, setting]) =>
-    setting === undefined
-      ? []
-      : [[`pod-security.kubernetes.io/${field}`, textAt(setting, `${at}.defaults.${field}`)] as const],
-  )
+  const labels = Object.entries(settings)
+    .filter(([, setting]) => setting !== undefined)
+    .map(
+      ([field, setting]) =>
+        [`pod-security.kubernetes.io/${field}`, textAt(setting, `${at}.defaults.${field}`)] as const,
+    )
   const { policy, problems } = policyOf(Object.fromEntries(labels))
   for (const { key, message } of problems)
     throw new Error(`${at}.defaults.${key.slice(key.indexOf('/') + 1)}: ${message}`)

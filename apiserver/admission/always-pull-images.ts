@@ -7,6 +7,7 @@ import type { KubeObject } from '../../lib/api/kind.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import { notSupported } from '../../lib/api/meta/field-error.ts'
 import { forbidden } from '../../lib/api/meta/status.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const lists = ['containers', 'initContainers', 'ephemeralContainers'] as const
@@ -21,10 +22,12 @@ export function alwaysPullImages(): AdmissionPlugin {
       if (!isPodWrite(attributes)) return object
       const { spec } = asKind('Pod', object)
       if (!spec || !hasNewImage(object, attributes.oldObject)) return object
-      const pulled = lists.flatMap((list) => {
-        const containers = spec[list]?.map((container) => ({ ...container, imagePullPolicy: 'Always' }))
-        return containers ? [[list, containers] as const] : []
-      })
+      const pulled = lists
+        .map((list) => {
+          const containers = spec[list]?.map((container) => ({ ...container, imagePullPolicy: 'Always' }))
+          return containers ? ([list, containers] as const) : undefined
+        })
+        .filter(isDefined)
       return { ...object, spec: { ...spec, ...Object.fromEntries(pulled) } }
     },
     async validate(attributes) {

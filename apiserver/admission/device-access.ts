@@ -14,6 +14,7 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import { invalid } from '../../lib/api/meta/status.ts'
 import { adminAccessLabel } from '../../lib/api/resource/names.ts'
 import type { AllocationResult } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import { objectKey } from '../storage/keys.ts'
 import type { Lookup } from './lookup.ts'
@@ -50,9 +51,10 @@ async function adminProblems(
 ): Promise<Problems> {
   const useIn = (claim: KubeObject | undefined, pattern: string) =>
     findFields(claim, pattern).find(({ value }) => value === true)
-  const [added] = adminAccessFields.flatMap((pattern) =>
-    useIn(oldObject, pattern) ? [] : (useIn(object, pattern) ?? []),
-  )
+  const [added] = adminAccessFields
+    .filter((pattern) => !useIn(oldObject, pattern))
+    .map((pattern) => useIn(object, pattern))
+    .filter(isDefined)
   if (!added) return []
   const stored = await storage.get(objectKey(namespaces, undefined, namespace))
   if (stored?.object().metadata.labels?.[adminAccessLabel] === 'true') return []
@@ -66,9 +68,8 @@ async function adminProblems(
 
 async function statusProblems({ authorizer }: Parts, attributes: Attributes): Promise<Problems> {
   const { kind, user, namespace, object, oldObject, verb = 'update' } = attributes
-  const [next = {}, previous = {}] = [object, oldObject].map(
-    (claim) => claim && asKind('ResourceClaim', claim).status,
-  )
+  const next = (object && asKind('ResourceClaim', object).status) ?? {}
+  const previous = (oldObject && asKind('ResourceClaim', oldObject).status) ?? {}
   const { group, version, resource } = kind
   const target = { user, isResource: true, group, version, resource, path: '', namespace: '', name: '' }
   const problems = []
@@ -93,9 +94,8 @@ async function statusProblems({ authorizer }: Parts, attributes: Attributes): Pr
   for (const name of new Set(
     [...(next.devices ?? []), ...(previous.devices ?? [])].map(({ driver }) => driver),
   )) {
-    const [after, before] = [next, previous].map(({ devices = [] }) =>
-      devices.filter(({ driver }) => driver === name),
-    )
+    const after = next.devices?.filter(({ driver }) => driver === name) ?? []
+    const before = previous.devices?.filter(({ driver }) => driver === name) ?? []
     if (deepEqual(after, before)) continue
     const decisions = await Promise.all(
       verbs.map((one) =>

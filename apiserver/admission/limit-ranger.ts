@@ -16,6 +16,7 @@ import {
 import { forbidden } from '../../lib/api/meta/status.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
 import type { Container, LimitRangeItem, Pod, PodSpec } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
@@ -155,14 +156,17 @@ function excess(rule: string, side: Side, found: Quantity | undefined, max: stri
 }
 
 function belowMin(item: LimitRangeItem, requirements: Requirements): readonly string[] {
-  return entries(item.min).flatMap(([name, text]) => {
-    const rule = `minimum ${name} usage per ${item.type} is ${text}`
-    const isLow = (found: Quantity) => compareQuantities(found, parseQuantity(text)) < 0
-    const [request, limit] = [requirements.requests.get(name), requirements.limits.get(name)]
-    if (!request) return [`${rule}.  No request is specified`]
-    if (isLow(request)) return [`${rule}, but request is ${formatQuantity(request)}`]
-    return limit && isLow(limit) ? [`${rule}, but limit is ${formatQuantity(limit)}`] : []
-  })
+  return entries(item.min)
+    .map(([name, text]) => {
+      const rule = `minimum ${name} usage per ${item.type} is ${text}`
+      const isLow = (found: Quantity) => compareQuantities(found, parseQuantity(text)) < 0
+      const request = requirements.requests.get(name)
+      const limit = requirements.limits.get(name)
+      if (!request) return `${rule}.  No request is specified`
+      if (isLow(request)) return `${rule}, but request is ${formatQuantity(request)}`
+      return limit && isLow(limit) ? `${rule}, but limit is ${formatQuantity(limit)}` : undefined
+    })
+    .filter(isDefined)
 }
 
 function aboveMax(item: LimitRangeItem, requirements: Requirements): readonly string[] {
@@ -175,15 +179,17 @@ function aboveMax(item: LimitRangeItem, requirements: Requirements): readonly st
 }
 
 function aboveRatio(item: LimitRangeItem, requirements: Requirements): readonly string[] {
-  return entries(item.maxLimitRequestRatio).flatMap(([name, text]) => {
-    const rule = `${name} max limit to request ratio per ${item.type} is ${text}`
-    const limit = requirements.limits.get(name)?.nano ?? 0n
-    const request = requirements.requests.get(name)?.nano ?? 0n
-    if (request === 0n) return [`${rule}, but no request is specified or request is 0`]
-    if (limit === 0n) return [`${rule}, but no limit is specified or limit is 0`]
-    if (limit * 1_000_000_000n <= parseQuantity(text).nano * request) return []
-    return [`${rule}, but provided ratio is ${(Number(limit) / Number(request)).toFixed(6)}`]
-  })
+  return entries(item.maxLimitRequestRatio)
+    .map(([name, text]) => {
+      const rule = `${name} max limit to request ratio per ${item.type} is ${text}`
+      const limit = requirements.limits.get(name)?.nano ?? 0n
+      const request = requirements.requests.get(name)?.nano ?? 0n
+      if (request === 0n) return `${rule}, but no request is specified or request is 0`
+      if (limit === 0n) return `${rule}, but no limit is specified or limit is 0`
+      if (limit * 1_000_000_000n <= parseQuantity(text).nano * request) return undefined
+      return `${rule}, but provided ratio is ${(Number(limit) / Number(request)).toFixed(6)}`
+    })
+    .filter(isDefined)
 }
 
 function entries(texts: Texts | undefined): readonly (readonly [string, string])[] {

@@ -39,7 +39,8 @@ export function ownerReferencesPermissionEnforcement(parts: OwnerParts): Admissi
 
 async function validate({ authorizer, findResource }: OwnerParts, attributes: Attributes): Promise<void> {
   const { kind, subresource, namespace, name, user, object, oldObject } = attributes
-  const [owners, before] = [object?.metadata.ownerReferences ?? [], oldObject?.metadata.ownerReferences ?? []]
+  const owners = object?.metadata.ownerReferences ?? []
+  const before = oldObject?.metadata.ownerReferences ?? []
   // A pod's status update cannot change its owners.
   if (!object || deepEqual(owners, before) || (isCore(attributes, 'pods') && subresource === 'status')) return
   const authorize = (access: Access) => authorizer.authorize({ ...access, user, isResource: true, path: '' })

@@ -11,6 +11,7 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import { toMilli, toWhole } from '../../lib/api/meta/quantity.ts'
 import { forbidden } from '../../lib/api/meta/status.ts'
 import type { Node, Pod } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
@@ -51,25 +52,30 @@ async function resizeIn(
 ): Promise<{ pod: Pod; previous: Pod; node: Node } | undefined> {
   const { subresource, object, oldObject } = attributes
   if (!isCore(attributes, 'pods') || subresource !== 'resize' || !object || !oldObject) return undefined
-  const [pod, previous] = [asKind('Pod', object), asKind('Pod', oldObject)]
+  const pod = asKind('Pod', object)
+  const previous = asKind('Pod', oldObject)
   if (!pod.spec?.nodeName || deepEqual(pod.spec, previous.spec)) return undefined
   const node = await findObject(lookup, nodes, '', pod.spec.nodeName)
   return node && { pod, previous, node }
 }
 
 function capacityProblem(pod: Pod, node: Node): string | undefined {
-  const [requests, allocatable] = [podRequests(pod), parseResources(node.status?.allocatable)]
+  const requests = podRequests(pod)
+  const allocatable = parseResources(node.status?.allocatable)
   const shortages = (
     [
       ['cpu', toMilli],
       ['memory', toWhole],
     ] as const
-  ).flatMap(([name, amountOf]) => {
-    const [request, limit] = [requests.get(name), allocatable.get(name)]
-    return request && limit && request.nano > limit.nano
-      ? [`${name}, requested: ${amountOf(request)}, allocatable: ${amountOf(limit)}`]
-      : []
-  })
+  )
+    .map(([name, amountOf]) => {
+      const request = requests.get(name)
+      const limit = allocatable.get(name)
+      return request && limit && request.nano > limit.nano
+        ? `${name}, requested: ${amountOf(request)}, allocatable: ${amountOf(limit)}`
+        : undefined
+    })
+    .filter(isDefined)
   return shortages.length === 0
     ? undefined
     : `node didn't have enough allocatable resources: ${shortages.join('; ')}`

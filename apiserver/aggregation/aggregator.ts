@@ -15,6 +15,7 @@ import type { APIResourceList } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { pollingClock, sleep, withDeadline } from '../../lib/platform/clock.ts'
 import { joinConnections } from '../../lib/platform/connections/join-connections.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import {
   type Address,
   formatAddress,
@@ -130,7 +131,7 @@ export class Aggregator {
         known.openApi = { requestedAtMs: nowMs, document: this.#fetchOpenApi(known) }
       return known.openApi.document
     })
-    return (await Promise.all(documents)).flatMap((document) => document ?? [])
+    return (await Promise.all(documents)).filter(isDefined)
   }
 
   /**

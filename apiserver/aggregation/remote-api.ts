@@ -76,9 +76,9 @@ export interface RemoteOpenApi {
 export function parseOpenApi({ group, version }: RemoteApi, text: string): RemoteOpenApi {
   const document: unknown = JSON.parse(text)
   const members = (field: string): readonly (readonly [string, JsonObject])[] =>
-    Object.entries(fieldOf(document, field) ?? {}).flatMap(([name, value]) =>
-      isObject(value) ? [[name, value] as const] : [],
-    )
+    Object.entries(fieldOf(document, field) ?? {})
+      .filter(([, value]) => isObject(value))
+      .map(([name, value]) => [name, value] as const)
   return {
     paths: Object.fromEntries(
       members('paths').filter(([path]) => path.startsWith(`/apis/${group}/${version}/`)),

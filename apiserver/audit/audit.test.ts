@@ -180,7 +180,8 @@ void t.test('events include audit annotations from PodSecurity and admission pol
     metadata: { name: 'a', labels: { 'pod-security.kubernetes.io/audit': 'restricted' } },
   })
   const resourceRules = [{ apiGroups: ['*'], apiVersions: ['*'], operations: ['*'], resources: ['*/scale'] }]
-  const [root, metadata] = ['/apis/admissionregistration.k8s.io/v1/validatingadmission', { name: 'p' }]
+  const root = '/apis/admissionregistration.k8s.io/v1/validatingadmission'
+  const metadata = { name: 'p' }
   const auditAnnotations = [{ key: 'count', valueExpression: 'string(object.spec.replicas)' }]
   await world.call('POST', `${root}policies`, {
     metadata,

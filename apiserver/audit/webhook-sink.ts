@@ -63,7 +63,10 @@ export class WebhookSink implements AuditSink {
     }
     this.#waiting.push(event)
     if (this.#waiting.length >= batchMax) void this.#send()
-    else this.#timer ??= this.#parts.clock.setTimer(waitMsMax, () => void this.#send())
+    else
+      this.#timer ??= this.#parts.clock.setTimer(waitMsMax, () => {
+        void this.#send()
+      })
   }
 
   /** Flushes the buffer without retries. */

@@ -8,6 +8,7 @@
  * Source: k8s.io/kubernetes pkg/auth/authorizer/abac, pkg/apis/abac/v1beta1.
  */
 import { objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { AccessAttributes, Authorizer } from './authorizer.ts'
 
 /** `*` is a wildcard, and '' means unset. */
@@ -27,10 +28,13 @@ const textFields = ['user', 'group', 'apiGroup', 'resource', 'namespace', 'nonRe
 
 /** @throws Error naming the invalid line */
 export function parseAbacPolicies(text: string): readonly AbacPolicy[] {
-  return text.split(/\r\n?|\n/).flatMap((line, index) => {
-    if (line.trim() === '' || line.trim().startsWith('#')) return []
-    return [policyOf(line, `line ${index + 1}`)]
-  })
+  return text
+    .split(/\r\n?|\n/)
+    .map((line, index) => {
+      if (line.trim() === '' || line.trim().startsWith('#')) return undefined
+      return policyOf(line, `line ${index + 1}`)
+    })
+    .filter(isDefined)
 }
 
 function policyOf(line: string, at: string): AbacPolicy {

@@ -12,6 +12,7 @@ import type {
   SecretReference,
   Volume,
 } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 
 /** The name in an object reference is optional. */
 export type Names = readonly (string | undefined)[]
@@ -109,9 +110,11 @@ export function volumeSecrets(volume: PersistentVolume): readonly SecretReferenc
     spec?.scaleIO?.secretRef,
     spec?.storageos?.secretRef,
   ]
-  return references.flatMap((reference) =>
-    reference ? [{ name: reference.name, namespace: reference.namespace || namespace }] : [],
-  )
+  return references
+    .map((reference) =>
+      reference ? { name: reference.name, namespace: reference.namespace || namespace } : undefined,
+    )
+    .filter(isDefined)
 }
 
 /** Volume types that reference no API objects. */

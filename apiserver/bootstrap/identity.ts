@@ -6,6 +6,7 @@
  */
 import type { Named } from '../../lib/api/persisted.ts'
 import { untilAborted } from '../../lib/platform/async/signals.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'
 import { leases } from '../../lib/api/coordination/lease.ts'
 import { endpoints } from '../../lib/api/core/endpoints.ts'
@@ -164,7 +165,8 @@ export class Renewals {
   }
 
   liveAmong(leaseObjects: readonly KubeObject[]): readonly KubeObject[] {
-    const [nowMs, previous] = [this.#clock.monotonicMs(), this.#seen]
+    const nowMs = this.#clock.monotonicMs()
+    const previous = this.#seen
     this.#seen = new Map()
     const live = leaseObjects.filter(({ metadata: { name }, spec }) => {
       const renewTime = String(fieldOf(spec, 'renewTime') ?? '')
@@ -199,10 +201,12 @@ export function addressesOf(leaseObjects: readonly KubeObject[]): readonly Apise
     const colon = text.lastIndexOf(':')
     return { host: text.slice(0, colon), port: Number(text.slice(colon + 1)) }
   }
-  const found = leaseObjects.flatMap(({ metadata }) => {
-    const { [addressAnnotation]: own, [aliasAnnotation]: alias } = metadata.annotations ?? {}
-    return own === undefined ? [] : [{ published: parse(alias ?? own), target: parse(own) }]
-  })
+  const found = leaseObjects
+    .map(({ metadata }) => {
+      const { [addressAnnotation]: own, [aliasAnnotation]: alias } = metadata.annotations ?? {}
+      return own === undefined ? undefined : { published: parse(alias ?? own), target: parse(own) }
+    })
+    .filter(isDefined)
   const key = ({ published }: ApiserverEndpoint) =>
     `${published.host}:${String(published.port).padStart(5, '0')}`
   return [...new Map(found.map((address) => [key(address), address]))]
@@ -251,7 +255,7 @@ function portsOf(alive: readonly ApiserverEndpoint[]): readonly number[] {
 }
 
 function hostsAt(port: number, alive: readonly ApiserverEndpoint[]): readonly string[] {
-  return alive.flatMap(({ published }) => (published.port === port ? published.host : []))
+  return alive.filter(({ published }) => published.port === port).map(({ published }) => published.host)
 }
 
 function endpointsObject(alive: readonly ApiserverEndpoint[]): Named<KubeObject> {

@@ -20,7 +20,9 @@ export class BookmarkRequests {
   /** Returns a function that removes the watch again. */
   register(id: string, cacher: Cacher, watcher: Watcher): () => void {
     this.#open.set(id, { cacher, watcher })
-    return () => void this.#open.delete(id)
+    return () => {
+      this.#open.delete(id)
+    }
   }
 
   /**

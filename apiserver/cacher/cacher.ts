@@ -18,6 +18,7 @@ import { assert, messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { prefixEnd, StoreError, type Watch, type WatchBatch } from '../../store/client/store-client.ts'
 import { keyBytes, keyText, kindPrefix } from '../storage/keys.ts'
@@ -169,7 +170,10 @@ export class Cacher {
     this.#assertLoaded()
     if (!nodeName) return this.#objects.withPrefix(prefix)
     const keys = [...(this.#keysByNode?.on(nodeName) ?? [])].filter((key) => key.startsWith(prefix))
-    return keys.sort().flatMap((key) => this.#objects.get(key) ?? [])
+    return keys
+      .sort()
+      .map((key) => this.#objects.get(key))
+      .filter(isDefined)
   }
 
   /**

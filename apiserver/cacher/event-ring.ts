@@ -7,6 +7,7 @@
  */
 import { defined } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { CacheEvent } from './cache-event.ts'
 
 export interface RingLimits {
@@ -89,7 +90,10 @@ export class EventRing {
       if ((this.#events[middle]?.event.revision ?? 0) <= revision) low = middle + 1
       else high = middle
     }
-    return this.#events.slice(low).flatMap((entry) => entry?.event ?? [])
+    return this.#events
+      .slice(low)
+      .map((entry) => entry?.event)
+      .filter(isDefined)
   }
 
   #memoize(event: CacheEvent): void {

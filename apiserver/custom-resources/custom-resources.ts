@@ -17,6 +17,7 @@ import { formatTime } from '../../lib/api/meta/time.ts'
 import type { CustomResourceDefinition, CustomResourceDefinitionNames } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Random } from '../../lib/platform/random.ts'
 import { freshObjects } from '../cacher/fresh-objects.ts'
 import { pruneSeries } from '../metric-series.ts'
@@ -189,7 +190,7 @@ export class CustomResources {
       .map((known) => known.definition)
       .filter((other) => other.spec.group === spec.group && other.metadata.name !== metadata.name)
     return [
-      ...others.flatMap(({ status }) => status?.acceptedNames ?? []),
+      ...others.map(({ status }) => status?.acceptedNames).filter(isDefined),
       ...this.#parts.kinds.builtIn(spec.group).map(({ resource, singular, shortNames, kind }) => ({
         plural: resource,
         singular,

@@ -1,4 +1,5 @@
 /** Test fixture: a small CRD with the features that operators commonly use. */
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -34,7 +35,7 @@ export interface DefinitionParts {
 
 /** Builds a widget version. `more` adds schema properties. */
 export function widgetVersion(fields: Json, more: Json = {}, spec: Json = specSchema): Json {
-  const own = { ...spec, properties: { ...Object(spec['properties']), ...more } }
+  const own = { ...spec, properties: { ...propertiesOf(spec['properties']), ...more } }
   const status = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }
   return {
     served: true,

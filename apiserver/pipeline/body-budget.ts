@@ -17,7 +17,9 @@ export class BodyBudget {
    * @throws ApiError 429, also from a read
    */
   async hold<R>(user: string, http: HttpRequest, work: (body: ByteSource) => Promise<R>): Promise<R> {
-    let [chargedBytes, receivedBytes, isOver] = [0, 0, false]
+    let chargedBytes = 0
+    let receivedBytes = 0
+    let isOver = false
     const charge = (wantedBytes: number): void => {
       // The rest of an oversized body is discarded.
       const sizeBytes = Math.min(wantedBytes, bodyBytesMax)

@@ -9,9 +9,19 @@ function setUp(chunks: number) {
   let left = chunks
   const source = {
     read: async () => (left-- > 0 ? Uint8Array.of(1) : undefined),
-    cancel: () => void (seen.isCancelled = true),
+    cancel: () => {
+      seen.isCancelled = true
+    },
   }
-  const bound = { clock, log, path: '/api/v1/secrets', leftMs: 5000, onEnd: () => void (seen.ends += 1) }
+  const bound = {
+    clock,
+    log,
+    path: '/api/v1/secrets',
+    leftMs: 5000,
+    onEnd: () => {
+      seen.ends += 1
+    },
+  }
   return { world, seen, body: withBoundedBody({ status: 200, headers: {}, body: source }, bound).body }
 }
 

@@ -10,7 +10,8 @@ void t.test('of concurrent expensive requests, only the first finishes on the ma
     world.startProcess({ name: 'a1', machine: world.machine('a1') }).platform.clock,
   )
   const info = parseRequestInfo('POST', '/api/v1/nodes')
-  const [first, second] = [history.listener(info), history.listener(info)]
+  const first = history.listener(info)
+  const second = history.listener(info)
   first(100_000)
   t.doesNotThrow(() => first(100_000))
   t.doesNotThrow(() => second(100))

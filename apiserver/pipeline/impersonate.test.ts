@@ -36,7 +36,8 @@ function listAs(
 
 t.test('the process of the simulated nodes can act as one of them, and as nobody else', async (t) => {
   const from = { ...sender, name: 'skedia-fake-nodes', groups: ['system:simulated-nodes'] }
-  const [name, group] = ['system:node:fake-12', 'system:nodes']
+  const name = 'system:node:fake-12'
+  const group = 'system:nodes'
   t.match(await listAs(name, [], { from, group }), { user: { name } })
   await t.rejects(listAs(name, [], { group }), { code: 403 })
   await t.rejects(listAs(name, [], { from, group: 'system:masters' }), { code: 403 })

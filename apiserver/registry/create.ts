@@ -129,7 +129,9 @@ async function prepareCreate(
  */
 function admittingNew<T>({ clock }: RegistryParts, scope: WriteScope, phase: () => Promise<T>): Promise<T> {
   // The error is ignored here, because the write throws a parent's refusal again.
-  const timer = clock.setTimer(slowAdmissionMs, () => void scope.parents?.confirm().catch(() => {}))
+  const timer = clock.setTimer(slowAdmissionMs, () => {
+    void scope.parents?.confirm().catch(() => {})
+  })
   return admitting(scope, phase).finally(() => timer.cancel())
 }
 

@@ -263,7 +263,8 @@ void t.test('a lagging apiserver serves a subresource that the CRD has gained', 
 
 void t.test('a create that is served again is charged to its quota once', async (t) => {
   const { world } = await started()
-  const [quota, counted] = [`${team}/resourcequotas/q`, 'count/widgets.example.test']
+  const quota = `${team}/resourcequotas/q`
+  const counted = 'count/widgets.example.test'
   const hard = { [counted]: '1' }
   await must(world.call('POST', `${team}/resourcequotas`, { metadata: { name: 'q' }, spec: { hard } }))
   await must(world.call('PATCH', `${quota}/status`, { status: { hard, used: { [counted]: '0' } } }, merge))

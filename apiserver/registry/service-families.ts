@@ -11,6 +11,7 @@ import { type FieldError, invalidValue } from '../../lib/api/meta/field-error.ts
 import { type IpFamily, parseIpAddress } from '../../lib/api/meta/ip-address.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { ServiceSpec } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 
 export interface Families {
   readonly ipFamilyPolicy: string
@@ -46,11 +47,13 @@ export function familiesOf(
         'this cluster is not configured for dual-stack services',
       ),
     ]
-  const missing = families.flatMap((family, index) =>
-    configured.includes(family)
-      ? []
-      : [invalidValue(`spec.ipFamilies[${index}]`, family, 'not configured on this cluster')],
-  )
+  const missing = families
+    .map((family, index) =>
+      configured.includes(family)
+        ? undefined
+        : invalidValue(`spec.ipFamilies[${index}]`, family, 'not configured on this cluster'),
+    )
+    .filter(isDefined)
   if (missing.length > 0) return missing
   const policy = requested.policy ?? 'SingleStack'
   const ipFamilies =

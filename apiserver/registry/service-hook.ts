@@ -20,6 +20,7 @@ import type { ServicePort, ServiceSpec } from '../../lib/api/types.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Random } from '../../lib/platform/random.ts'
 import { objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
@@ -240,7 +241,9 @@ function portItem(port: ServicePort, nodePort: number): string {
 }
 
 function portItems(spec: ServiceSpec | undefined): readonly string[] {
-  const own = (spec?.ports ?? []).flatMap((port) => (port.nodePort ? [portItem(port, port.nodePort)] : []))
+  const own = (spec?.ports ?? [])
+    .map((port) => (port.nodePort ? portItem(port, port.nodePort) : undefined))
+    .filter(isDefined)
   return spec?.healthCheckNodePort ? [...own, healthItem(spec.healthCheckNodePort)] : own
 }
 

@@ -6,6 +6,7 @@ import { type IpFamily, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
 import { conflict } from '../../lib/api/meta/status.ts'
 import { ipAddresses, isOfService } from '../../lib/api/networking/ip-address.ts'
 import { defaultServiceCidrName, serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Random } from '../../lib/platform/random.ts'
 import { kindPrefix, objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
@@ -34,10 +35,12 @@ export async function addedRanges(storage: ObjectStorage, family: IpFamily): Pro
             "it was deleted after the Service's IP was allocated; try again",
           )
     const parent = { key: stored.key, revision: stored.revision, isConfirmed: true, refusalBy }
-    return (spec?.cidrs ?? []).flatMap((cidr) => {
-      const block = parseIpBlock(cidr)
-      return block?.family === family ? [{ cidr, family, block, parent }] : []
-    })
+    return (spec?.cidrs ?? [])
+      .map((cidr) => {
+        const block = parseIpBlock(cidr)
+        return block?.family === family ? { cidr, family, block, parent } : undefined
+      })
+      .filter(isDefined)
   })
 }
 

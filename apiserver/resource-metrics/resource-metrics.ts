@@ -12,6 +12,7 @@ import { methodNotSupported, notFound } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { withDeadline } from '../../lib/platform/clock.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
@@ -74,33 +75,41 @@ async function nodeMetrics(parts: Parts, request: ResourceExchange): Promise<rea
     request,
     found.map(({ metadata }) => metadata.name),
   )
-  return found.flatMap((node) => {
-    const used = summaries.get(node.metadata.name)?.node
-    const usage = usageOf(used)
-    return usage ? [head(request, node, used, { usage })] : []
-  })
+  return found
+    .map((node) => {
+      const used = summaries.get(node.metadata.name)?.node
+      const usage = usageOf(used)
+      return usage ? head(request, node, used, { usage }) : undefined
+    })
+    .filter(isDefined)
 }
 
 async function podMetrics(parts: Parts, request: ResourceExchange): Promise<readonly object[]> {
   const found = await subjects(parts, request, podKind)
-  const placed = found.flatMap((pod) => {
-    const nodeName = pod.spec?.nodeName
-    return nodeName === undefined ? [] : [{ pod, nodeName }]
-  })
-  const summaries = await fetchSummaries(parts, request, [...new Set(placed.map(({ nodeName }) => nodeName))])
-  return placed.flatMap(({ pod, nodeName }) => {
-    const { name, namespace } = pod.metadata
-    const own = summaries
-      .get(nodeName)
-      ?.pods.find(({ podRef }) => podRef.name === name && podRef.namespace === namespace)
-    const containers = (own?.containers ?? []).flatMap((container) => {
-      const usage = usageOf(container)
-      return usage ? [{ name: container.name, usage }] : []
+  const placed = found
+    .map((pod) => {
+      const nodeName = pod.spec?.nodeName
+      return nodeName === undefined ? undefined : { pod, nodeName }
     })
-    // Omit the pod until every container has a CPU rate, or its usage would be underreported.
-    if (containers.length === 0 || containers.length < (own?.containers.length ?? 0)) return []
-    return [head(request, pod, own?.containers[0], { containers })]
-  })
+    .filter(isDefined)
+  const summaries = await fetchSummaries(parts, request, [...new Set(placed.map(({ nodeName }) => nodeName))])
+  return placed
+    .map(({ pod, nodeName }) => {
+      const { name, namespace } = pod.metadata
+      const own = summaries
+        .get(nodeName)
+        ?.pods.find(({ podRef }) => podRef.name === name && podRef.namespace === namespace)
+      const containers = (own?.containers ?? [])
+        .map((container) => {
+          const usage = usageOf(container)
+          return usage ? { name: container.name, usage } : undefined
+        })
+        .filter(isDefined)
+      // Omit the pod until every container has a CPU rate, or its usage would be underreported.
+      if (containers.length === 0 || containers.length < (own?.containers.length ?? 0)) return undefined
+      return head(request, pod, own?.containers[0], { containers })
+    })
+    .filter(isDefined)
 }
 
 function head(

@@ -17,10 +17,13 @@ export function revokedGroupsOf(
 ): ((group: string) => boolean) | undefined {
   if (path === undefined) return undefined
   const read = () => new Set(readFlagFile(files, '--revoked-groups-file', path).split(/\s+/))
-  let [groups, readAtMs] = [read(), clock.monotonicMs()]
+  let groups = read()
+  let readAtMs = clock.monotonicMs()
   return (group) => {
-    if (clock.monotonicMs() - readAtMs > 1000 && files.exists(path))
-      [groups, readAtMs] = [read(), clock.monotonicMs()]
+    if (clock.monotonicMs() - readAtMs > 1000 && files.exists(path)) {
+      groups = read()
+      readAtMs = clock.monotonicMs()
+    }
     return groups.has(group)
   }
 }

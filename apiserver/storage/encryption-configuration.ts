@@ -48,7 +48,9 @@ export function parseEncryptionConfiguration(text: string): readonly EncryptionR
   const rules = filled(root['resources'], 'resources').map((item, index) =>
     ruleAt(item, `resources[${index}]`),
   )
-  const names = rules.flatMap(({ keys }) => keys.flatMap((key) => (key.provider === 'kms' ? [key.name] : [])))
+  const names = rules.flatMap(({ keys }) =>
+    keys.filter((key) => key.provider === 'kms').map((key) => key.name),
+  )
   const duplicate = names.find((name, index) => names.indexOf(name) < index)
   if (duplicate !== undefined) throw new Error(`resources: two kms providers are named ${duplicate}`)
   return rules

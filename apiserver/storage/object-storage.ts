@@ -189,7 +189,8 @@ export class ObjectStorage {
     lap?.('store', response.succeeded ? response.revision : undefined)
     if (response.succeeded)
       return { outcome: 'written', object: new StoredObject(key, response.revision, value) }
-    const [found, foundFence] = [rangeResult(response, 0), rangeResult(response, 1)]
+    const found = rangeResult(response, 0)
+    const foundFence = rangeResult(response, 1)
     const movedBy = hadUnknown ? fence.movedBy(foundFence) : undefined
     sometimes('storage: a lost write turns out to have been applied', movedBy === 'this write')
     if (foundFence && movedBy === 'this write')

@@ -78,7 +78,10 @@ export class Parents {
     // Read only the revisions first, because a CRD can have a megabyte and has rarely changed.
     const response = await this.#reader.range({ key: keyBytes(key), keysOnly: true })
     const { createRevision = 0, modRevision = 0 } = response.kvs[0] ?? {}
-    if (modRevision === revision) return void this.#seen.set(key, { ...parent, isConfirmed: true })
+    if (modRevision === revision) {
+      this.#seen.set(key, { ...parent, isConfirmed: true })
+      return
+    }
     const isGone = createRevision === 0 || (isConfirmed && createRevision > revision)
     this.#refusal ??= parent.refusalBy(isGone ? undefined : await this.#reader.get(key), isConfirmed)
     sometimes('storage: a parent has changed and refuses a write', this.#refusal !== undefined)

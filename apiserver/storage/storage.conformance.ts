@@ -286,7 +286,9 @@ function parents(test: Declare): void {
   test('a create succeeds although its parent changes before every transaction', async (t, world) => {
     const { store, storage, key } = world
     const { namespace, parents } = await inNamespace(world, 'busy')
-    store.beforeTxn = async () => void (await store.put(namespace, 'active'))
+    store.beforeTxn = async () => {
+      await store.put(namespace, 'active')
+    }
     t.equal((await storage.put(key, bytes('x'), 0, { parents })).outcome, 'written')
     t.equal(store.txnCount, 2)
   })

@@ -63,7 +63,8 @@ const approved = { type: 'Approved', status: 'True', reason: 'Checked' }
 
 void t.test('approving and signing require separate permissions', async (t) => {
   const world = await started()
-  const [approve, sign] = [patcher(world, 'approver'), patcher(world, 'signer')]
+  const approve = patcher(world, 'approver')
+  const sign = patcher(world, 'signer')
   await world.call('POST', path, csr('a'))
   t.equal((await sign('a/approval', { conditions: [approved] })).status, 403)
   t.match((await sign('a/status', { conditions: [approved] })).json['message'], /may not add a condition/)

@@ -6,6 +6,7 @@
  */
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
 import { badRequest } from '../../lib/api/meta/status.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 
 const forbiddenRanges = [
   '0.0.0.0/32',
@@ -17,7 +18,9 @@ const forbiddenRanges = [
   '::1/128',
   'fe80::/10',
   'ff00::/8',
-].flatMap((text) => parseIpBlock(text) ?? [])
+]
+  .map((text) => parseIpBlock(text))
+  .filter(isDefined)
 /** IPv4-mapped IPv6 addresses. */
 const mapped = parseIpBlock('::ffff:0:0/96')
 const ipv4Mask = 0xffff_ffffn

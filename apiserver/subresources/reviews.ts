@@ -12,6 +12,7 @@ import type {
   SelfSubjectAccessReviewSpec,
   SubjectAccessReviewSpec,
 } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import { authenticated, type User } from '../authn/user.ts'
 import { type AccessAttributes, selectorOf } from '../authz/authorizer.ts'
@@ -111,11 +112,14 @@ function attributesOf(user: User, spec: SelfSubjectAccessReviewSpec): AccessAttr
 function selectorFrom(given: FieldSelectorAttributes | undefined): FieldSelector {
   const { rawSelector, requirements = [] } = given ?? {}
   if (rawSelector) return selectorOf('list', new URLSearchParams({ fieldSelector: rawSelector }))
-  return requirements.flatMap(({ key, operator, values = [] }) => {
-    const [value, ...more] = values
-    if (value === undefined || more.length > 0 || (operator !== 'In' && operator !== 'NotIn')) return []
-    return [{ field: key, operator: operator === 'In' ? '=' : '!=', value }] as const
-  })
+  return requirements
+    .map(({ key, operator, values = [] }) => {
+      const [value, ...more] = values
+      if (value === undefined || more.length > 0 || (operator !== 'In' && operator !== 'NotIn'))
+        return undefined
+      return { field: key, operator: operator === 'In' ? '=' : '!=', value } as const
+    })
+    .filter(isDefined)
 }
 
 async function reviewRules(parts: Parts, user: User, review: KubeObject) {

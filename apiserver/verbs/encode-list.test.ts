@@ -28,7 +28,8 @@ async function list(
   as: Representation['as'] = 'none',
   omitsItemTypes = false,
 ) {
-  let [nowMs, pauses] = [0, 0]
+  let nowMs = 0
+  let pauses = 0
   const clock = {
     wallMs: () => 0,
     slowdown: () => 1,
@@ -94,10 +95,8 @@ void t.test('a protobuf list joined from its items equals the JSON list encoded 
       JSON.parse((await list(kind, jsonMediaType, objects)).body.toString()),
       protobufMediaType,
     )
-    const [first, again] = [
-      await list(kind, protobufMediaType, objects),
-      await list(kind, protobufMediaType, objects),
-    ]
+    const first = await list(kind, protobufMediaType, objects)
+    const again = await list(kind, protobufMediaType, objects)
     t.ok(first.body.equals(whole) && again.body.equals(whole), kind.kind)
   }
 })
@@ -157,10 +156,8 @@ void t.test('a large list is streamed in small chunks, and fails if it cannot be
     data: { a: 'x'.repeat(1 << 20) },
   })
   const objects = Array.from({ length: 33 }, (_, n) => new StoredObject(`/${n}`, n + 1, value))
-  const [json, protobuf] = [
-    await list(kind, jsonMediaType, objects),
-    await list(kind, protobufMediaType, objects),
-  ]
+  const json = await list(kind, jsonMediaType, objects)
+  const protobuf = await list(kind, protobufMediaType, objects)
   const parsed = JSON.parse(json.body.toString())
   t.equal(parsed.items.length, 33)
   t.ok(protobuf.body.equals(encode(parsed, protobufMediaType)))

@@ -154,7 +154,12 @@ function* batchesOf(objects: readonly StoredObject[]): Generator<readonly Stored
 }
 
 function sourceOf(chunks: AsyncGenerator<Uint8Array, undefined>): ByteSource {
-  return { read: async () => (await chunks.next()).value, cancel: () => void chunks.return(undefined) }
+  return {
+    read: async () => (await chunks.next()).value,
+    cancel: () => {
+      void chunks.return(undefined)
+    },
+  }
 }
 
 function sizeOf(chunks: readonly Uint8Array[]): number {

@@ -18,6 +18,7 @@ import { trusted } from '../../lib/api/meta/json.ts'
 import { expired, internalError, timeout } from '../../lib/api/meta/status.ts'
 import { type Clock, DeadlineExceeded, livenessClock } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ByteSource, HttpResponse } from '../../lib/platform/network.ts'
 import { type Random, uuid } from '../../lib/platform/random.ts'
 import { concatBytes } from '../../lib/platform/async/read-all.ts'
@@ -144,7 +145,7 @@ function startWatcher(
 
 /** The watch must end rather than drop a field that its CRD may have gained. The client then resumes it. */
 async function needsNewerSchema({ isOutdated }: WatchRequest, items: readonly WatchItem[]): Promise<boolean> {
-  const objects = items.flatMap((item) => (item.kind === 'event' ? item.object : []))
+  const objects = items.filter((item) => item.kind === 'event').map((item) => item.object)
   return (await isOutdated?.(objects).catch(() => true)) ?? false
 }
 
@@ -161,16 +162,15 @@ async function selectConverted(
     if (item.kind === 'bookmark') return []
     return [item.object, item.source?.current, item.source?.previous, item.source?.lastState()]
   })
-  await prepare(
-    kind,
-    stored.flatMap((object) => object ?? []),
-  )
-  return items.flatMap((item): readonly WatchItem[] => {
-    if (item.kind === 'bookmark') return [item]
-    if (!item.source) return [item]
-    const view = viewOf(item.source, selection.matches)
-    return view ? [{ kind: 'event', ...view }] : []
-  })
+  await prepare(kind, stored.filter(isDefined))
+  return items
+    .map((item): WatchItem | undefined => {
+      if (item.kind === 'bookmark') return item
+      if (!item.source) return item
+      const view = viewOf(item.source, selection.matches)
+      return view ? { kind: 'event', ...view } : undefined
+    })
+    .filter(isDefined)
 }
 
 /**

@@ -6,6 +6,7 @@ import type { Command } from 'commander'
 import { exitCodes } from '../../lib/component/cli-error.ts'
 import { allClusters } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { commandOf } from '../command-line.ts'
 import type { Subcommand, SubcommandEntry } from '../subcommand.ts'
@@ -75,7 +76,11 @@ async function wordsAfter(
     return allClusters(shell, createNodeFiles()).map(({ cluster }) => cluster.name)
   if (option !== undefined) return option.argChoices ?? []
   const help = command.createHelp()
-  if (typed.at(-1)?.startsWith('-')) return help.visibleOptions(command).flatMap(({ long }) => long ?? [])
+  if (typed.at(-1)?.startsWith('-'))
+    return help
+      .visibleOptions(command)
+      .map(({ long }) => long)
+      .filter(isDefined)
   return [...help.visibleCommands(command).map((child) => child.name()), ...argumentWords(shell, command)]
 }
 

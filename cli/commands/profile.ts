@@ -129,7 +129,8 @@ async function profileProcess(
     platform.files.write(`${stem}.cpuprofile`, JSON.stringify(recording.profile))
     report(`saved ${stem}.cpuprofile, which Chrome's DevTools open`)
   }
-  const [first, last] = [before, await statusOf(session)].map((status) => roleOf(status, spec))
+  const first = roleOf(before, spec)
+  const last = roleOf(await statusOf(session), spec)
   const warning =
     first === last
       ? undefined
@@ -194,7 +195,8 @@ async function record(
       durationMs,
       signal,
     })
-    const [operations, seconds] = [load?.counts.completed ?? 0, durationMs / 1000]
+    const operations = load?.counts.completed ?? 0
+    const seconds = durationMs / 1000
     // A follower or a controller works for the load without serving its requests.
     if (2 * requests < operations) return { recording, work: { count: operations, unit: 'operation' } }
     const isServing = operations > 0 || requests >= requestRateMin * seconds

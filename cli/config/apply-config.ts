@@ -116,7 +116,7 @@ function merge<Flags extends OptionValues>(
   const own = shell.args.slice(1)
   const given = parserOf(up).parse(own, { from: 'user' })
   const isUsed = (key: string) => applies(key) && given.getOptionValueSource(key) !== 'cli'
-  const args = [...options].flatMap(([key, values]) => (isUsed(key) ? values : []))
+  const args = [...options].filter(([key]) => isUsed(key)).flatMap(([, values]) => values)
   return parserOf(up)
     .parse([...args, ...own], { from: 'user' })
     .opts<Flags>()

@@ -9,6 +9,7 @@ import {
 import { planCluster } from '../../cluster/definition/cluster-plan.ts'
 import { listeningFlagOf } from '../../cluster/definition/extra-args.ts'
 import { commandLineOf } from '../../cluster/supervisor/process-arguments.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Subcommand } from '../subcommand.ts'
 import {
   argumentsFor,
@@ -60,9 +61,10 @@ export async function parseExtraArgs(value: unknown, base: PathBase): Promise<Ex
   for (const [key, [kind, load]] of Object.entries(components)) {
     if (sections[key] === undefined) continue
     const command = parserOf({ define: (await load()).defineFlags })
-    const known = command.options.flatMap(({ long }) => long?.slice(2) ?? [])
+    const known = command.options.map(({ long }) => long?.slice(2)).filter(isDefined)
     found[kind] = Object.entries(mappingAt(`extraArgs.${key}`, sections[key])).flatMap(([written, one]) => {
-      const [name, at] = [written.replace(/^--/, ''), `extraArgs.${key}.${written}`]
+      const name = written.replace(/^--/, '')
+      const at = `extraArgs.${key}.${written}`
       const option = command.options.find(({ long }) => long === `--${name}`)
       if (option === undefined)
         throw new ConfigError(`${at}: skedia ${kind} has no such flag${suggestion(name, known)}`)
@@ -116,9 +118,9 @@ function managedFlagsOf(kind: ProcessKind): readonly string[] {
     runtime: { kind: 'runc' },
   })
   const input = { cluster, paths: clusterPaths(''), nodePath: '', entry: '' }
-  const passed = cluster.processes.flatMap((spec) =>
-    spec.kind === kind ? commandLineOf(input, spec).args : [],
-  )
+  const passed = cluster.processes
+    .filter((spec) => spec.kind === kind)
+    .flatMap((spec) => commandLineOf(input, spec).args)
   return [...reserved, ...passed.map((arg) => arg.replace(/=.*/, ''))].filter(
     (flag) => !replaceable.includes(flag),
   )

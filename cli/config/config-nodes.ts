@@ -6,6 +6,7 @@ import type { NodeIdentity } from '../../cluster/definition/cluster-file.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import { nodeNameProblem } from '../../cluster/definition/node-identity.ts'
 import { isMachineAddress } from '../../cluster/machines/machine-options.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { ConfigError, mappingAt, textAt } from './config-values.ts'
 
 export interface NodeEntry extends NodeIdentity {
@@ -17,7 +18,7 @@ export interface NodeEntry extends NodeIdentity {
 export function parseNodes(list: readonly unknown[]): readonly NodeEntry[] {
   const nodes = list.map((item, index) => parseNode(`nodes[${index}]`, item))
   for (const key of ['name', 'address'] as const) {
-    const values = nodes.flatMap((node) => node[key] ?? [])
+    const values = nodes.map((node) => node[key]).filter(isDefined)
     const repeated = values.find((value, index) => values.indexOf(value) !== index)
     if (repeated !== undefined) throw new ConfigError(`nodes: two have the ${key} ${repeated}`)
   }
@@ -31,7 +32,8 @@ export function parseNodes(list: readonly unknown[]): readonly NodeEntry[] {
 function parseNode(at: string, item: unknown): NodeEntry {
   const fields = mappingAt(at, item, ['name', 'address', 'labels', 'taints'])
   const text = (key: string) => (fields[key] === undefined ? undefined : textAt(`${at}.${key}`, fields[key]))
-  const [name, address] = [text('name'), text('address')]
+  const name = text('name')
+  const address = text('address')
   const problem = name === undefined ? undefined : nodeNameProblem(name)
   if (problem) throw new ConfigError(`${at}.name: ${problem}`)
   if (address !== undefined && !isMachineAddress(address))

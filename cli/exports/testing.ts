@@ -9,6 +9,7 @@ import fc from 'fast-check'
 import { trusted } from '../../lib/api/meta/json.ts'
 import { UnsupportedFault } from '../../lib/faults/target.ts'
 import { sleep } from '../../lib/platform/clock.ts'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { warn, warnOfUnknownOptions } from '../../lib/platform/node/warnings.ts'
 import type { Call } from '../../lib/trace/trace.ts'
@@ -234,7 +235,7 @@ export function keep<State, Input, Output>(
   const { runsDir = 'runs', run: around, ...checking } = given
   const recorded = checking.model && recorderOf(subject)?.result(checking.model, checking)
   const run =
-    'verdict' in Object(subject)
+    'verdict' in propertiesOf(subject)
       ? trusted<Run>(subject)
       : (recorded ??
         withTerminalProgress((onProgress) => runOfHistory(trusted(subject), { ...checking, onProgress })))

@@ -161,7 +161,8 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
 
 /** Gives the dashboard the figure that this command prints. */
 function publish({ platform, found }: ReturnType<typeof openCluster>, outcome: FaultResult): void {
-  const [{ acted, delayed, lost }, failoverMs] = [outcome, failoverMsOf(outcome)]
+  const { acted, delayed, lost } = outcome
+  const failoverMs = failoverMsOf(outcome)
   if (typeof failoverMs !== 'number') return
   recordMeasurement(platform.files, clusterPaths(found.dir).elections, {
     ...{ type: 'measurement', process: 'command', atMs: acted.atMs, fault: `${acted.action} ${acted.name}` },
@@ -188,7 +189,7 @@ async function actOnAll(
 /** For several hosts, or a supervisor up to 0.7.0. If one target is refused, the others are undone. */
 async function actOnEach(control: ControlClient, action: FaultAction, targets: readonly string[]) {
   const results = await Promise.allSettled(targets.map((target) => control.act(action, target)))
-  const all = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
+  const all = results.filter((result) => result.status === 'fulfilled').map((result) => result.value)
   const refusal = results.find((result) => result.status === 'rejected')
   if (refusal === undefined) return all
   for (const { name, changed } of all) if (changed) await control.act(undoActions[action], name)
@@ -207,7 +208,7 @@ function reachOf(cluster: ClusterFile, { action, flags }: FaultRun, names: reado
     // Measure only the store. Whether a partition stops any other work depends on where the API is.
     if (flags.from) return { processes: processes.filter(isMember), nodes: [] }
     const lost = kind === 'isolate' ? targets.map(widened) : targets
-    return { processes, nodes: [...new Set(lost.flatMap((one) => ('node' in one ? one.node : [])))] }
+    return { processes, nodes: [...new Set(lost.filter((one) => 'node' in one).map((one) => one.node))] }
   } catch (error) {
     return rethrowRefusal(error)
   }

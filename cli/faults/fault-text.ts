@@ -25,7 +25,7 @@ function eventsOf({ acted, failoverMs, apiFailoverMs, resumedMs, processes = [ac
     ...progressKinds.map((kind) => ({ work: progressNames[kind], ms: times[kind] })),
     { work: 'its pods', ms: times.move },
   ]
-    .flatMap(({ work, ms }) => (ms === undefined ? [] : { work, ms }))
+    .filter((event): event is { work: string; ms: number | null } => event.ms !== undefined)
     .sort((one, other) => (one.ms ?? Number.MAX_VALUE) - (other.ms ?? Number.MAX_VALUE))
 }
 
@@ -52,14 +52,17 @@ export function timelineText(
       return leader ? `${leads(leader.name, before.leader)} term ${leader.term}` : '    no leader'
     if (work === 'its pods') return ' on other nodes'
     const kind = { [progressNames.scale]: 'controller-manager', [progressNames.bind]: 'scheduler' }[work]
-    const [former, successor] = [before, after].map(
-      (status) => status.processes.find((row) => row.kind === kind && row.leading)?.name,
-    )
+    const former = before.processes.find((row) => row.kind === kind && row.leading)?.name
+    const successor = after.processes.find((row) => row.kind === kind && row.leading)?.name
     return successor && processes.some((name) => processKindOf(name) === kind) ? leads(successor, former) : ''
   }
   const events = eventsOf(outcome)
   const failoverMs = failoverMsOf(outcome)
-  const stalled = events.flatMap(({ work, ms }) => (ms === null ? work : [])).join(', ') || 'writes'
+  const stalled =
+    events
+      .filter(({ ms }) => ms === null)
+      .map(({ work }) => work)
+      .join(', ') || 'writes'
   const cost =
     delayed === undefined
       ? ''

@@ -19,6 +19,7 @@ import {
 } from '../../harness/report/index.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import { FilesError } from '../../lib/platform/files.ts'
+import { isDefined, propertiesOf } from '../../lib/platform/narrowing.ts'
 import { collectGarbage } from '../../lib/platform/node/collect-garbage.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
@@ -74,7 +75,7 @@ async function checkFile(
 ): Promise<number> {
   const { files, clock, processes } = createNodePlatform({ component: 'replay', logLevel: 'silent' })
   // A run saves even single reads and writes as transactions.
-  const hasTransactions = Object(read.operations[0]?.input).type === 'txn'
+  const hasTransactions = propertiesOf(read.operations[0]?.input).type === 'txn'
   const name = flags.model === 'register' && hasTransactions ? 'multi-register' : flags.model
   const options = await loadModel(shell, name, flags.initial)
   const file = isFromCatalog(options.model) ? withUnusedValues(read, options.model.inputFields) : read
@@ -135,9 +136,9 @@ function refuseDoubts(path: string, file: HistoryFile, flags: HistoryFlags, mode
 }
 
 function commandOf(path: string, { model, initial, keys, ignore }: HistoryFlags): string {
-  const options = Object.entries({ model, initial, keys, ignore }).flatMap(([name, value]) =>
-    value === undefined ? [] : `--${name} ${quoted(value)}`,
-  )
+  const options = Object.entries({ model, initial, keys, ignore })
+    .map(([name, value]) => (value === undefined ? undefined : `--${name} ${quoted(value)}`))
+    .filter(isDefined)
   return `skedia replay ${quoted(path)} ${options.join(' ')}`
 }
 

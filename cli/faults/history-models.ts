@@ -10,6 +10,7 @@ import {
 } from '../../harness/report/index.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { fileUrl } from '../output/file-url.ts'
 
 const catalog = new Map<string, (initial?: never) => AnyModel>(
@@ -46,8 +47,10 @@ export async function loadModel(
 
 /** The built-in models that understand every operation of the file. */
 export function modelsFor({ operations }: HistoryFile): string[] {
-  return [...catalog].flatMap(([name, create]) => {
-    const model = create()
-    return operations.length > 0 && operations.every((each) => isAccepted(each, model)) ? name : []
-  })
+  return [...catalog]
+    .map(([name, create]) => {
+      const model = create()
+      return operations.length > 0 && operations.every((each) => isAccepted(each, model)) ? name : undefined
+    })
+    .filter(isDefined)
 }

@@ -102,7 +102,9 @@ async function recover(
     const health = quorum ? `can lose ${toleratesLosing}` : 'no quorum yet'
     const lines = [
       ...(changed.length > 0 ? [` ✓ ${subject}${ready} · ${health}\n`] : []),
-      ...all.flatMap(({ ended = [] }) => (ended.length > 1 ? `   ended: ${ended.join('; ')}\n` : [])),
+      ...all
+        .filter(({ ended = [] }) => ended.length > 1)
+        .map(({ ended = [] }) => `   ended: ${ended.join('; ')}\n`),
       ...faults.map((fault) => `   still active: ${describeRow(fault)}\n`),
     ]
     const fields = {

@@ -1,6 +1,7 @@
 /** The tables of `skedia profile --tool latency`. */
 import type { DeploymentProfile, WriteProfile } from '../../cluster/observer/profiling/latency/latency-run.ts'
 import { stages, syncTimes } from '../../cluster/observer/profiling/latency/write-stages.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
@@ -10,11 +11,14 @@ export function renderStages({ writes, recordings }: WriteProfile): string {
     .flatMap(({ spans }) => spans)
     .filter(({ name }) => name.startsWith('webhook '))
   const details: readonly (readonly [string, readonly number[]])[] = [
-    ['watch delivery', writes.flatMap(({ watchMs }) => watchMs ?? [])],
+    ['watch delivery', writes.map(({ watchMs }) => watchMs).filter(isDefined)],
     ...[...syncTimes(recordings)].map(([member, times]) => [`WAL sync of ${member}`, times] as const),
     ...[...new Set(webhooks.map(({ name }) => name))].map(
       (name) =>
-        [name, webhooks.flatMap((span) => (span.name === name ? span.endMs - span.startMs : []))] as const,
+        [
+          name,
+          webhooks.filter((span) => span.name === name).map((span) => span.endMs - span.startMs),
+        ] as const,
     ),
   ]
   const heading = `${writes.length} writes, in ms`
@@ -24,19 +28,21 @@ export function renderStages({ writes, recordings }: WriteProfile): string {
   )
   const line = (name: string, cells: readonly string[]): string =>
     `   ${name.padEnd(width)}${cells.map((cell) => cell.padStart(9)).join('')}\n`
-  const rows = stages.flatMap((stage) => {
-    const times = writes.map(({ segments }) =>
-      sum(segments.map((one) => (one.stage === stage ? one.endMs - one.startMs : 0))),
-    )
-    const share = `${Math.round((100 * sum(times)) / sum(totals))}%`
-    return sum(times) > 0 ? line(stage, [...figuresOf(times), share]) : []
-  })
+  const rows = stages
+    .map((stage) => {
+      const times = writes.map(({ segments }) =>
+        sum(segments.map((one) => (one.stage === stage ? one.endMs - one.startMs : 0))),
+      )
+      const share = `${Math.round((100 * sum(times)) / sum(totals))}%`
+      return sum(times) > 0 ? line(stage, [...figuresOf(times), share]) : undefined
+    })
+    .filter(isDefined)
   return [
     line(heading, ['median', 'p99', 'mean', 'share']),
     ...rows,
     line('whole write', [...figuresOf(totals), '100%']),
     '\n',
-    ...details.flatMap(([name, times]) => (times.length > 0 ? line(name, figuresOf(times)) : [])),
+    ...details.filter(([, times]) => times.length > 0).map(([name, times]) => line(name, figuresOf(times))),
   ].join('')
 }
 

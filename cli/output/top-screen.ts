@@ -55,7 +55,8 @@ function table(rows: readonly (readonly string[])[]): readonly string[] {
 }
 
 function failoverLine(frame: Frame): string {
-  const [faults, failover] = [separateFaults(frame), lastFailover(frame)]
+  const faults = separateFaults(frame)
+  const failover = lastFailover(frame)
   const last = failover ? `last failover ${failover.figure} · ${failover.cost}` : 'no failover yet'
   return faults.length === 0 ? last : `${last}  ✗ ${faults.map(faultLabel).join(', ')}`
 }

@@ -15,7 +15,9 @@ function setUp() {
     publish(hello)
     return {
       details: async () => ({ events: [], logs: [] }),
-      close: async () => void (observer.isClosed = true),
+      close: async () => {
+        observer.isClosed = true
+      },
     }
   })
   return { world, feed, observers }
@@ -26,7 +28,8 @@ void t.test('viewers share one observer, which survives a page reload', async (t
   t.same(observers, [])
   feed.subscribe().cancel()
   await world.run(1_000)
-  const [one, other] = [feed.subscribe(), feed.subscribe()]
+  const one = feed.subscribe()
+  const other = feed.subscribe()
   one.cancel()
   await world.run(10_000)
   t.same(

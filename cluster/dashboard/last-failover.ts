@@ -68,7 +68,8 @@ function withTakeover(store: Headline | undefined, takeover: Failover | undefine
 }
 
 function ofElection(failover: Failover, until: string): Headline {
-  const [{ startMs, from, to }, takeoverMs] = [failover, takeoverMsOf(failover)]
+  const { startMs, from, to } = failover
+  const takeoverMs = takeoverMsOf(failover)
   return {
     startMs,
     endMs: startMs + takeoverMs,

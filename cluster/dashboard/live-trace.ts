@@ -1,4 +1,5 @@
 /** Adds to the recorded elections what a viewer has seen since it connected. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { TraceEvent } from '../../lib/trace/events.ts'
 import type { Trace } from '../../lib/trace/trace.ts'
 import { shortNameOf } from './phrases.ts'
@@ -6,20 +7,24 @@ import type { Frame } from './protocol.ts'
 
 /** The test writes become operations. For a member that records nothing, as in etcd, polls become events. */
 export function liveTrace(recorded: Trace, frames: readonly Frame[]): Trace {
-  const recording = new Set(recorded.events.flatMap(({ type, process }) => (type === 'raft' ? process : [])))
+  const recording = new Set(
+    recorded.events.filter(({ type }) => type === 'raft').map(({ process }) => process),
+  )
   const samples = frames.flatMap(({ atMs, members }, at) =>
-    members.flatMap(({ name, role, term, log }, index): TraceEvent | [] => {
-      const before = frames[at - 1]?.members[index]
-      if (recording.has(name) || (before?.role === role && before.term === term)) return []
-      return {
-        type: 'sample',
-        atMs,
-        process: shortNameOf(name, index),
-        role,
-        term: term ?? undefined,
-        commitIndex: log?.commitIndex,
-      }
-    }),
+    members
+      .map(({ name, role, term, log }, index): TraceEvent | undefined => {
+        const before = frames[at - 1]?.members[index]
+        if (recording.has(name) || (before?.role === role && before.term === term)) return undefined
+        return {
+          type: 'sample',
+          atMs,
+          process: shortNameOf(name, index),
+          role,
+          term: term ?? undefined,
+          commitIndex: log?.commitIndex,
+        }
+      })
+      .filter(isDefined),
   )
   return {
     ...recorded,

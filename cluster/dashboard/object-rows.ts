@@ -11,6 +11,7 @@ import type {
   Pod,
   StatefulSet,
 } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ObjectRow } from './protocol.ts'
 
 export type Health = Omit<ObjectRow, 'uid' | 'kind' | 'namespace' | 'name'>
@@ -27,7 +28,7 @@ export function podHealth(pod: Pod): Health {
   const scheduled = podCondition(pod, 'PodScheduled')
   if (scheduled?.status === 'False')
     return { ...facts, tone: scheduled.reason === 'Unschedulable' ? 'bad' : 'warn', why: scheduled.message }
-  const [failure] = containers.flatMap((container) => failureOf(container) ?? [])
+  const [failure] = containers.map((container) => failureOf(container)).filter(isDefined)
   if (failure !== undefined || pod.status?.phase === 'Failed')
     return { ...facts, tone: 'bad', why: pod.status?.message ?? failure }
   const why = facts.node ? podCondition(pod, 'Ready')?.message : 'waiting to be scheduled'

@@ -15,6 +15,7 @@ import type { ApiClient, ApiObject, Informer, Informers } from '../../lib/client
 import { messageOf } from '../../lib/platform/assert.ts'
 import { parseTime } from '../../lib/platform/clock.ts'
 import { readAllText } from '../../lib/platform/async/read-all.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import {
   daemonSetHealth,
   deploymentHealth,
@@ -62,22 +63,24 @@ export class ObjectWatch {
     this.#changed.clear()
     return {
       type: 'objects',
-      put: changed.flatMap(([, row]) => row ?? []),
-      removed: changed.flatMap(([uid, row]) => (row ? [] : [uid])),
+      put: changed.map(([, row]) => row).filter(isDefined),
+      removed: changed.filter(([, row]) => !row).map(([uid]) => uid),
     }
   }
 
   leaseHolders(): readonly LeaseHolder[] {
-    return leaderLeases.flatMap((name) => {
-      const spec = this.#leases.get('kube-system', name)?.spec
-      if (spec === undefined) return []
-      return {
-        name,
-        holder: spec.holderIdentity || null,
-        renewedAtMs: parseTime(spec.renewTime ?? '') ?? 0,
-        durationMs: (spec.leaseDurationSeconds ?? 0) * 1000,
-      }
-    })
+    return leaderLeases
+      .map((name) => {
+        const spec = this.#leases.get('kube-system', name)?.spec
+        if (spec === undefined) return undefined
+        return {
+          name,
+          holder: spec.holderIdentity || null,
+          renewedAtMs: parseTime(spec.renewTime ?? '') ?? 0,
+          durationMs: (spec.leaseDurationSeconds ?? 0) * 1000,
+        }
+      })
+      .filter(isDefined)
   }
 
   /** If a log cannot be read, its text is the reason. @throws if the API does not respond */

@@ -86,7 +86,7 @@ export function faultLabel(fault: Fault): string {
 
 /** The faults of a frame, without the kills that are part of a loss of power. */
 export function separateFaults({ faults }: Frame): readonly Fault[] {
-  const unpowered = faults.flatMap((fault) => (fault.kind === 'no-power' ? fault.processes : []))
+  const unpowered = faults.filter((fault) => fault.kind === 'no-power').flatMap((fault) => fault.processes)
   return faults.filter(({ kind, target }) => kind !== 'killed' || !unpowered.includes(target))
 }
 

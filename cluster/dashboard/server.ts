@@ -88,7 +88,9 @@ const commandUsage =
   `{action, target, peer} for ${linkActions.join(', ')}; or {action, links} for cut-links`
 
 function parseCommand(body: unknown): Command | undefined {
-  const [action, target, peer] = ['action', 'target', 'peer'].map((field) => fieldOf(body, field))
+  const action = fieldOf(body, 'action')
+  const target = fieldOf(body, 'target')
+  const peer = fieldOf(body, 'peer')
   if (isAmong(clusterActions, action)) return { action }
   const links = fieldOf(body, 'links')
   if (action === 'cut-links' && Array.isArray(links) && links.every(Array.isArray)) return { action, links }

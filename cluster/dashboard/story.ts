@@ -1,4 +1,5 @@
 /** Describes the changes between two frames as sentences, with causes before their effects. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { counted, listed, duration } from '../../lib/trace/wording.ts'
 import { failoverCost, faultLabel, type Phrase, separateFaults, verdictPhrase } from './phrases.ts'
 import type { Fault, Frame, StoryLine } from './protocol.ts'
@@ -42,7 +43,9 @@ function faults(before: Frame, now: Frame): readonly Phrase[] {
 
 /** The links of a partition share one sentence. */
 function faultPhrases(changed: readonly Fault[], tone: 'bad' | 'good'): readonly Phrase[] {
-  const links = changed.flatMap((fault) => (fault.kind === 'link-cut' ? `${fault.target}–${fault.peer}` : []))
+  const links = changed
+    .filter((fault) => fault.kind === 'link-cut')
+    .map((fault) => `${fault.target}–${fault.peer}`)
   const texts = changed
     .filter(({ kind }) => kind !== 'link-cut' || links.length === 1)
     .map((fault) => sentencesOf(fault)[tone === 'bad' ? 0 : 1])
@@ -90,7 +93,8 @@ function restarts(before: Frame, now: Frame): readonly Phrase[] {
 
 function leadership(before: Frame, now: Frame): readonly Phrase[] {
   if (now.leader === null) {
-    const [all, responding] = [now.members.length, now.members.filter(({ term }) => term !== null).length]
+    const all = now.members.length
+    const responding = now.members.filter(({ term }) => term !== null).length
     const text = `There is no leader, so writes are blocked. Members running: ${responding} of ${all}; a quorum needs ${Math.floor(all / 2) + 1}.`
     return before.leader === null ? [] : [{ tone: 'warn', text }]
   }
@@ -103,11 +107,13 @@ function leadership(before: Frame, now: Frame): readonly Phrase[] {
 }
 
 function leases(before: Frame, now: Frame): readonly Phrase[] {
-  return now.leases.flatMap(({ name, holder }): Phrase[] => {
-    const earlier = before.leases.find((lease) => lease.name === name)
-    if (earlier === undefined || holder === null || earlier.holder === holder) return []
-    return [{ tone: 'good', text: `${holder} acquired the Lease ${name}.` }]
-  })
+  return now.leases
+    .map(({ name, holder }): Phrase | undefined => {
+      const earlier = before.leases.find((lease) => lease.name === name)
+      if (earlier === undefined || holder === null || earlier.holder === holder) return undefined
+      return { tone: 'good', text: `${holder} acquired the Lease ${name}.` }
+    })
+    .filter(isDefined)
 }
 
 function measurements(before: Frame, now: Frame): readonly Phrase[] {

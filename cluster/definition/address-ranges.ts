@@ -11,7 +11,8 @@ const unusable = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3']
 
 export function rangeProblem(ranges: AddressRanges): string | undefined {
   for (const key of ['podCidr', 'serviceCidr'] as const) {
-    const [text, [min, max]] = [ranges[key], prefixLengths[key]]
+    const text = ranges[key]
+    const [min, max] = prefixLengths[key]
     if (text === undefined) continue
     const block = parseIpBlock(text)
     if (block?.family !== 'IPv4' || block.prefixLength < min || block.prefixLength > max)
@@ -28,7 +29,8 @@ export function rangeProblem(ranges: AddressRanges): string | undefined {
 
 /** False unless both are CIDRs. */
 export function overlaps(one: string, other: string): boolean {
-  const [a, b] = [parseIpBlock(one), parseIpBlock(other)]
+  const a = parseIpBlock(one)
+  const b = parseIpBlock(other)
   if (a === undefined || a.family !== b?.family) return false
   return a.first < b.first + sizeOfBlock(b) && b.first < a.first + sizeOfBlock(a)
 }

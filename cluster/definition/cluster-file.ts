@@ -412,7 +412,8 @@ export function newestBackup(files: Files, dir: string): string {
 
 /** Replaces `cluster.json` atomically and durably, unless it is unchanged. */
 export function writeClusterFile(files: Files, dir: string, cluster: ClusterFile): void {
-  const [path, text] = [clusterPaths(dir).clusterFile, clusterFileText(cluster)]
+  const path = clusterPaths(dir).clusterFile
+  const text = clusterFileText(cluster)
   if (!files.exists(path) || files.readText(path) !== text)
     files.write(path, text, { mode: 0o600, isDurable: true })
 }

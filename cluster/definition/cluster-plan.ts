@@ -144,7 +144,8 @@ export function planNodeNetwork(
   isDualStack: boolean | undefined,
   i: number,
 ): NodeNetworkSpec {
-  const [subnet, pods] = [64 + index, 244 - index]
+  const subnet = 64 + index
+  const pods = 244 - index
   return {
     node: `n${i}`,
     namespace: `sk-${id}-n${i}`,
@@ -170,7 +171,8 @@ function serviceCidrOf({ ranges }: PlanOptions): string {
 function planNetwork(options: PlanOptions, index: number): ClusterNetwork {
   const subnet = `10.${64 + index}`
   // IPv6 ranges repeat the IPv4 numbers: fd00:10:64::11, fd00:10:244:1::/64.
-  const [subnet6, pods6] = [`fd00:10:${64 + index}`, `fd00:10:${244 - index}`]
+  const subnet6 = `fd00:10:${64 + index}`
+  const pods6 = `fd00:10:${244 - index}`
   const nodes = nodeNumbersOf(options).map((i) => planNodeNetwork(options, index, options.isDualStack, i))
   return {
     index,

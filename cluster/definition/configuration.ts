@@ -3,6 +3,7 @@
  * the list of revoked groups.
  */
 import type { Files } from '../../lib/platform/files.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type ClusterFile, clusterPaths, isWorker, processesOfKind } from './cluster-file.ts'
 import { kubeconfigText } from './kubeconfig-file.ts'
 
@@ -27,7 +28,9 @@ export function writeConfiguration(
   const identities = [
     ...(isWorker(cluster) ? [] : ['controller-manager', 'scheduler']),
     ...processesOfKind(cluster, 'proxy').map((spec) => spec.name),
-    ...processesOfKind(cluster, 'kubelet').flatMap((spec) => spec.node ?? []),
+    ...processesOfKind(cluster, 'kubelet')
+      .map((spec) => spec.node)
+      .filter(isDefined),
     ...(cluster.shape.fakeNodes > 0 ? ['fake'] : []),
   ]
   for (const name of identities) {

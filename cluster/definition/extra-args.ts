@@ -1,4 +1,5 @@
 /** The additional flags of components, from `skedia up --config`. Pure. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ExtraArg, ExtraArgs } from './cluster-file.ts'
 
 export function argumentsOf(args: readonly ExtraArg[] = []): readonly string[] {
@@ -9,9 +10,9 @@ export function argumentsOf(args: readonly ExtraArg[] = []): readonly string[] {
 export function listeningFlagOf(args: readonly ExtraArg[] | undefined): string | undefined {
   const all = argumentsOf(args)
   if (all.includes('--secure-port=0')) return undefined
-  return all.flatMap(
-    (arg) => /^--(bind-address|secure-port|listen-[\w-]+-urls)=(?!.*:0$)/.exec(arg)?.[1] ?? [],
-  )[0]
+  return all
+    .map((arg) => /^--(bind-address|secure-port|listen-[\w-]+-urls)=(?!.*:0$)/.exec(arg)?.[1])
+    .filter(isDefined)[0]
 }
 
 /** The flags that a worker needs. Those of the control plane can name keys that a worker must not get. */

@@ -1,4 +1,6 @@
 /** Serializes kubeconfig files in the layout that kubectl writes (client-go `clientcmd/api/v1`). */
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
+
 export interface KubeconfigOptions {
   /** The name of the cluster, the user and the context. */
   readonly name: string
@@ -46,7 +48,7 @@ function kubeconfigYaml(options: KubeconfigOptions): string {
     body: string,
     entries: readonly { readonly name: string; readonly [body: string]: unknown }[],
   ) =>
-    `${name}:\n${entries.map((entry) => `- name: ${entry.name}\n  ${body}:\n${fields(Object(entry[body]), '    ')}`).join('')}`
+    `${name}:\n${entries.map((entry) => `- name: ${entry.name}\n  ${body}:\n${fields(propertiesOf(entry[body]), '    ')}`).join('')}`
   return [
     `apiVersion: v1\nkind: Config\ncurrent-context: ${options.name}\n`,
     list('clusters', 'cluster', clusters),

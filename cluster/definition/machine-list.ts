@@ -4,6 +4,7 @@
  */
 import type { Crypto } from '../../lib/platform/crypto.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import {
@@ -45,13 +46,15 @@ export function registryAfterReset({ registry, machine }: ClusterFile, wallMs: n
   return {
     version: Math.max(registry.version + versionJump, Math.floor(wallMs)),
     lastNumber: registry.lastNumber,
-    machines: registry.machines.flatMap((one) =>
-      one.number === machine?.number
-        ? { ...machine, acceptedDigests: one.acceptedDigests }
-        : one.role === 'worker'
-          ? one
-          : [],
-    ),
+    machines: registry.machines
+      .map((one) =>
+        one.number === machine?.number
+          ? { ...machine, acceptedDigests: one.acceptedDigests }
+          : one.role === 'worker'
+            ? one
+            : undefined,
+      )
+      .filter(isDefined),
     joining: registry.joining?.filter((number) =>
       registry.machines.some((one) => one.number === number && one.role === 'worker'),
     ),

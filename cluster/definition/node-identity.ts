@@ -57,14 +57,19 @@ export function pendingNodeCommands(
     const { labels: oldLabels = {}, taints: oldTaints = [] } = before.nodeIdentities?.[id] ?? {}
     const slotOf = (taint: string) => taint.replace(/=.*:/, ':')
     const changes = {
-      label: Object.keys(oldLabels).flatMap((key) => (key in labels ? [] : `${key}-`)),
+      label: Object.keys(oldLabels)
+        .filter((key) => !(key in labels))
+        .map((key) => `${key}-`),
       taint: [
         ...taints.filter((taint) => !oldTaints.includes(taint)),
-        ...oldTaints.map(slotOf).flatMap((slot) => (taints.map(slotOf).includes(slot) ? [] : `${slot}-`)),
+        ...oldTaints
+          .map(slotOf)
+          .filter((slot) => !taints.map(slotOf).includes(slot))
+          .map((slot) => `${slot}-`),
       ],
     }
-    return Object.entries(changes).flatMap(([verb, args]) =>
-      args.length === 0 ? [] : `kubectl ${verb} node ${nodeNameOf(after, id)} --overwrite ${args.join(' ')}`,
-    )
+    return Object.entries(changes)
+      .filter(([, args]) => args.length > 0)
+      .map(([verb, args]) => `kubectl ${verb} node ${nodeNameOf(after, id)} --overwrite ${args.join(' ')}`)
   })
 }

@@ -55,7 +55,9 @@ void t.test(
     const spawn = async (id: string, dir: string, name: string) => {
       const label = childLabel(id, `${root}/${dir}`, name)
       const child = await platform.processes.spawn({ command: 'cat', args: [], label })
-      t.teardown(() => void child.kill('SIGKILL'))
+      t.teardown(() => {
+        child.kill('SIGKILL')
+      })
       child.kill('SIGSTOP')
       return child.pid
     }

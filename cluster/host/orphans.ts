@@ -6,6 +6,7 @@
 import type { Clock } from '../../lib/platform/clock.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Files } from '../../lib/platform/files.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
@@ -33,11 +34,13 @@ export function recordChildren(
   children: readonly { readonly name: string; readonly pid: number }[],
   known: readonly RecordedChild[] = [],
 ): readonly RecordedChild[] {
-  const recorded = children.flatMap(({ name, pid }) => {
-    const found =
-      known.find((child) => child.name === name && child.pid === pid) ?? platform.processes.find(pid)
-    return found === undefined ? [] : [{ name, pid, startTicks: found.startTicks }]
-  })
+  const recorded = children
+    .map(({ name, pid }) => {
+      const found =
+        known.find((child) => child.name === name && child.pid === pid) ?? platform.processes.find(pid)
+      return found === undefined ? undefined : { name, pid, startTicks: found.startTicks }
+    })
+    .filter(isDefined)
   platform.files.write(path, `${JSON.stringify(recorded)}\n`, { mode: 0o600 })
   return recorded
 }
@@ -100,11 +103,13 @@ function findLabelled(
 ): readonly RecordedChild[] {
   const ownId = readClusterId(files, dir)
   if (ownId === undefined) return []
-  return (processes.listLabelled?.() ?? []).flatMap(({ pid, label }) => {
-    const [id, name = '', ...path] = label.split(':')
-    const found = id === ownId && isSameDirectory(files, path.join(':'), dir) && processes.find(pid)
-    return found ? [{ name, pid, startTicks: found.startTicks }] : []
-  })
+  return (processes.listLabelled?.() ?? [])
+    .map(({ pid, label }) => {
+      const [id, name = '', ...path] = label.split(':')
+      const found = id === ownId && isSameDirectory(files, path.join(':'), dir) && processes.find(pid)
+      return found ? { name, pid, startTicks: found.startTicks } : undefined
+    })
+    .filter(isDefined)
 }
 
 function readClusterId(files: Files, dir: string): string | undefined {
@@ -117,7 +122,8 @@ function readClusterId(files: Files, dir: string): string | undefined {
 
 function isSameDirectory(files: Files, one: string, other: string): boolean {
   try {
-    const [first, second] = [one, other].map((dir) => files.stat(clusterPaths(dir).run)?.inode)
+    const first = files.stat(clusterPaths(one).run)?.inode
+    const second = files.stat(clusterPaths(other).run)?.inode
     return one === other || (first !== undefined && first === second)
   } catch {
     return false // another user's copy

@@ -70,7 +70,8 @@ void t.test('an existing cluster keeps its runtime unless another is requested',
 })
 
 void t.test('NetworkPolicy is reported as not enforced until br_netfilter is loaded', async (t) => {
-  const [machine, found] = [machineWith(), { dir: '/state', cluster: clusterWith({ kind: 'runc' }) }]
+  const machine = machineWith()
+  const found = { dir: '/state', cluster: clusterWith({ kind: 'runc' }) }
   t.match(JSON.stringify(limitationsOf(machine, found)), /NetworkPolicy is not enforced.*modprobe/)
   machine.files.write('/proc/sys/net/bridge/bridge-nf-call-iptables', '0')
   t.same(limitationsOf(machine, found), [])

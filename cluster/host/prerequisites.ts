@@ -10,6 +10,7 @@ import {
   programs,
 } from '../../lib/platform/host/programs.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type ClusterFile, clusterPaths, type RuntimeChoice } from '../definition/cluster-file.ts'
 import { type NetworkPlatform, tryTool } from './network-tools.ts'
 import { localDiskFix, tryContainers } from './container-trial.ts'
@@ -58,7 +59,7 @@ export async function chooseRuntime(
     : findObstacles(shell, platform, dir, scratch))
   if (obstacles.length === 0) return shell.uid === 0 ? { kind: 'runc' } : { kind: 'runc', rootless: true }
   const reason = obstacles.map((obstacle) => obstacle.reason).join('; ')
-  const fixes = obstacles.flatMap(({ fix }) => fix ?? [])
+  const fixes = obstacles.map(({ fix }) => fix).filter(isDefined)
   if ((requested ?? existing?.runtime.kind) !== 'runc') return { kind: 'fake', reason, fixes }
   throw new CliError({
     code: 'E_PERMISSION',

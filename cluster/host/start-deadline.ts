@@ -38,7 +38,8 @@ export function startDeadline(
  */
 export function idleStopwatch({ clock, processes }: DeadlinePlatform): (pids: readonly number[]) => number {
   const startMs = clock.monotonicMs()
-  let [polledMs, busyMs] = [startMs, 0]
+  let polledMs = startMs
+  let busyMs = 0
   return (pids) => {
     const nowMs = clock.monotonicMs()
     if (pids.some((pid) => isBusy(processes.find(pid)))) busyMs += nowMs - polledMs

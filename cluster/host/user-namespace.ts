@@ -32,7 +32,8 @@ export async function readIdMaps(platform: NetworkPlatform): Promise<IdMaps | un
       .find(([owner, , count]) => (owner === name || owner === ownUid) && Number(count) >= subordinateIdsMin)
     return range && ['0', ownId, '1', '1', ...range.slice(1)]
   }
-  const [uid, gid] = [mapOf('/etc/subuid', ownUid), mapOf('/etc/subgid', ownGid)]
+  const uid = mapOf('/etc/subuid', ownUid)
+  const gid = mapOf('/etc/subgid', ownGid)
   return uid && gid && { uid, gid }
 }
 

@@ -1,6 +1,7 @@
 /** Removes images from a cluster's store, whether or not the cluster runs. */
 import { type Image, openImageStore, webImageNames } from '../../kubelet/images/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { Shell } from '../host/shell.ts'
@@ -80,7 +81,8 @@ async function open({ platform, shell, found }: Site) {
   try {
     const owners = pathsIn(paths.nodes)
       .flatMap((node) => pathsIn(`${node}/containers`))
-      .flatMap((bundle) => readContainer(files, bundle)?.record.owner ?? [])
+      .map((bundle) => readContainer(files, bundle)?.record.owner)
+      .filter(isDefined)
     return {
       store: openImageStore(platform, { directory: paths.images, architecture: ociArchitecture(shell) }),
       users: new Map(

@@ -17,9 +17,9 @@ t.test(
       fc.constantFrom('m1', 'm2', 'a3', 'n1', 'n2'),
     )
     const faulty = async () =>
-      (await cluster.status()).flatMap(({ name, state, isCut }) =>
-        isCut || /down|paused/.test(state) ? name : [],
-      )
+      (await cluster.status())
+        .filter(({ state, isCut }) => isCut || /down|paused/.test(state))
+        .map(({ name }) => name)
     const write = (name: string) =>
       cluster.waitFor('a write', () => cluster.apply(configMap(name)).then(() => true), { timeoutMs: 15_000 })
     const rounds = fc.sample(fc.array(call, { minLength: 2, maxLength: 6 }), { seed: 1, numRuns: 12 })

@@ -44,18 +44,11 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     return attachments
   }
   // If closing fails, the test learns of it from its own call to `close`.
-  const onAbort = (): void => void close().catch(() => {})
+  const onAbort = (): void => {
+    void close().catch(() => {})
+  }
   settings.signal?.addEventListener('abort', onAbort)
   const waitFor = createWait(open, settings)
-  const leader: Cluster['leader'] = (options = {}) => {
-    const { not, timeoutMs, signal } = warnOfUnknownOptions('leader', options, ['not', 'timeoutMs', 'signal'])
-    const what = not === undefined ? 'a leader' : `a leader other than ${not}`
-    const probe = async (): Promise<string | undefined> => {
-      const name = leaderOf(await backend.status())
-      return name === not ? undefined : name
-    }
-    return waitFor(what, probe, { timeoutMs, signal })
-  }
   const faults = createFaults(open, waitFor, settings, closed.signal)
   const client = publicClient(backend.client)
   const cluster: Cluster = {
@@ -80,7 +73,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     connect: async (options) => attached().connect(options),
     runController: async (name, program, options) => attached().runController(name, program, options),
     invariant: async (name, check) => attached().addInvariant(name, check),
-    leader,
+    leader: createLeaderWait(backend, waitFor),
     waitFor,
     nowMs: () => backend.clock.monotonicMs(),
     sleep: async (durationMs) => open().sleep(durationMs),
@@ -89,6 +82,18 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
   }
   clusterInternals.set(cluster, { ...backend, closed: closed.signal, settings })
   return cluster
+}
+
+function createLeaderWait(backend: Backend, waitFor: Cluster['waitFor']): Cluster['leader'] {
+  return (options = {}) => {
+    const { not, timeoutMs, signal } = warnOfUnknownOptions('leader', options, ['not', 'timeoutMs', 'signal'])
+    const what = not === undefined ? 'a leader' : `a leader other than ${not}`
+    const probe = async (): Promise<string | undefined> => {
+      const name = leaderOf(await backend.status())
+      return name === not ? undefined : name
+    }
+    return waitFor(what, probe, { timeoutMs, signal })
+  }
 }
 
 function createWait(open: () => Backend, settings: Settings): Cluster['waitFor'] {

@@ -38,10 +38,18 @@ export function createFaults(
     kill: (target) => act('kill', target),
     pause: (target) => act('pause', target),
     cut: (target) => act('cut', target),
-    powerOff: async (target) => void (await act('power-off', target)),
-    powerCut: async (target) => void (await act('power-cut', target)),
-    start: async (name) => void (await act('start', name)),
-    resume: async (name) => void (await act('resume', name)),
+    powerOff: async (target) => {
+      await act('power-off', target)
+    },
+    powerCut: async (target) => {
+      await act('power-cut', target)
+    },
+    start: async (name) => {
+      await act('start', name)
+    },
+    resume: async (name) => {
+      await act('resume', name)
+    },
     partition: async (groups) => {
       const before = await open().status()
       const sides = await Promise.all(groups.map((group) => resolve('partition', [group].flat(), before)))
@@ -65,7 +73,9 @@ export function createFaults(
       if (!backend.stepClock) throw new Error("cannot step a real clock; use isolation: 'sim'")
       backend.stepClock(offsetMs)
     },
-    heal: async () => void (await open().heal()),
+    heal: async () => {
+      await open().heal()
+    },
   }
 }
 

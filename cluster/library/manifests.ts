@@ -95,7 +95,8 @@ export function parseManifests(text: string, source: string): readonly NamedObje
 }
 
 function objectsOf(value: unknown): readonly NamedObject[] {
-  const [items, kind] = [fieldOf(value, 'items'), fieldOf(value, 'kind')]
+  const items = fieldOf(value, 'items')
+  const kind = fieldOf(value, 'kind')
   if (Array.isArray(items) && String(kind).endsWith('List')) return items.flatMap(objectsOf)
   const needed = [fieldOf(value, 'apiVersion'), kind, fieldOf(fieldOf(value, 'metadata'), 'name')]
   if (needed.every((field) => typeof field === 'string')) return [toApiFields(trusted<NamedObject>(value))]

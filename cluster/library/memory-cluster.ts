@@ -76,7 +76,9 @@ export class MemoryCluster {
       admin: network.httpClient({ tls: components.adminIdentity, connectTimeoutMs }),
       anonymous: network.httpClient({ tls: { certificateAuthority }, connectTimeoutMs }),
     }
-    const add = (name: string, start: Program['start']): void => void this.#programs.set(name, { start })
+    const add = (name: string, start: Program['start']): void => {
+      this.#programs.set(name, { start })
+    }
     const addCandidate = (name: string, start: (process: SimProcess) => Promise<{ isLeading(): boolean }>) =>
       add(name, async (process) => this.#candidates.set(process, await start(process)))
     const changes = new ChangeObserver(world.loop, numbered('n', settings.nodes))

@@ -40,11 +40,10 @@ void t.test('an object that owns itself can be deleted in the foreground', async
 })
 
 void t.test("the kubernetes Service and the namespace of the nodes' Leases come back", async (t) => {
-  const [services, leases] = [
-    client.resource(resources.services, 'default'),
-    client.resource(resources.leases, 'kube-node-lease'),
-  ]
-  const [service, lease] = [await services.get('kubernetes'), await leases.get('n1')]
+  const services = client.resource(resources.services, 'default')
+  const leases = client.resource(resources.leases, 'kube-node-lease')
+  const service = await services.get('kubernetes')
+  const lease = await leases.get('n1')
   await services.delete('kubernetes')
   await client.resource(resources.namespaces).delete('kube-node-lease')
   await cluster.waitFor('a new Lease', async () =>
@@ -66,10 +65,16 @@ void t.test(
         revision: 1,
         data: { text: 'x'.repeat(size) },
       })
-    let [accepted, refused] = [1536 * 1024 - 8192, 1536 * 1024]
+    let accepted = 1536 * 1024 - 8192
+    let refused = 1536 * 1024
     while (refused - accepted > 16) {
       const size = (accepted + refused) / 2
-      if (await create(size).catch((error: unknown) => void t.match(error, { code: 413 }))) accepted = size
+      if (
+        await create(size).catch((error: unknown) => {
+          t.match(error, { code: 413 })
+        })
+      )
+        accepted = size
       else refused = size
     }
     const name = `size-${accepted}`

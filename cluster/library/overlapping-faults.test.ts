@@ -4,6 +4,7 @@ import t from 'tap'
 import { type Cluster, resources, startCluster } from '../../cli/exports/index.ts'
 import { targetedSchedules } from '../../lib/faults/arbitraries.ts'
 import type { Injection, Schedule } from '../../lib/faults/fault.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 
 const timeout = 300_000
 
@@ -59,7 +60,9 @@ t.test('an isolate without a direction cuts both directions', async (t) => {
 async function checkOverlaps(cluster: Cluster, schedule: Schedule): Promise<void> {
   const look = async () => ({ atMs: cluster.nowMs(), processes: await cluster.status() })
   const looks: ReturnType<typeof look>[] = []
-  const onInjection = () => void looks.push(cluster.sleep(5).then(look))
+  const onInjection = () => {
+    looks.push(cluster.sleep(5).then(look))
+  }
   const injections = await cluster.faults.run(schedule, { onInjection })
   deepStrictEqual([injections.length, looks.length], [schedule.length, 2 * schedule.length])
   deepStrictEqual(
@@ -80,12 +83,14 @@ async function checkOverlaps(cluster: Cluster, schedule: Schedule): Promise<void
 
 function stateUnder(active: readonly Injection[], process: string): string {
   const node = `n${process.slice(1)}`
-  const kinds = active.flatMap(({ fault: { kind, target } }) => {
-    const isOnMachine = target === node && kind !== 'kill'
-    return target === process || isOnMachine || (target === `node/${node}` && /^[np]/.test(process))
-      ? kind
-      : []
-  })
+  const kinds = active
+    .map(({ fault: { kind, target } }) => {
+      const isOnMachine = target === node && kind !== 'kill'
+      return target === process || isOnMachine || (target === `node/${node}` && /^[np]/.test(process))
+        ? kind
+        : undefined
+    })
+    .filter(isDefined)
   if (kinds.includes('kill') || kinds.includes('power-off')) return 'down'
   if (kinds.includes('pause')) return 'paused'
   return kinds.includes('isolate') ? 'isolated' : 'runs'

@@ -77,7 +77,8 @@ async function launch(platform: Platform, settings: Settings, basePort: number):
   for (const [gate, isOn] of Object.entries(settings.featureGates))
     flags.push(`--feature-gates=${gate}=${isOn}`)
   const dir = createOwnedDirectory('cluster')
-  const [backup, config] = [`${dir}.tar`, `${dir}.json`]
+  const backup = `${dir}.tar`
+  const config = `${dir}.json`
   try {
     if (settings.from) {
       await settings.from.save(backup)

@@ -48,7 +48,9 @@ export async function runSchedule(
       clock: backend.platform.clock,
       target: { resolve, inject: backend.inject },
       signal,
-      onChange: (_, injection) => void report(injection).catch(fail),
+      onChange: (_, injection) => {
+        void report(injection).catch(fail)
+      },
     })
     const dueAt = (atMs: number) => schedule.filter((fault) => fault.atMs === atMs)
     const times = [...new Set(schedule.map(({ atMs }) => atMs))]

@@ -39,7 +39,9 @@ export function startSimBackend(settings: Settings): Backend {
         return world.nowMs === startMs ? world.skip(stepMs) : undefined
       })
   }
-  const interrupt = (): void => void (isInterrupted = true)
+  const interrupt = (): void => {
+    isInterrupted = true
+  }
   const advance = (): void => {
     if (step || calls.count === 0) return
     step = takeStep()

@@ -110,7 +110,10 @@ t.test('the apiserver does not dial simulated pods, and redirects webhooks on re
     days: 1,
   })
   const hook = createServer({ cert: leaf.certificate, key: leaf.privateKey }, async (incoming, outgoing) => {
-    if (incoming.method === 'GET') return void outgoing.end('{"resources":[]}')
+    if (incoming.method === 'GET') {
+      outgoing.end('{"resources":[]}')
+      return
+    }
     const { request, ...review } = (await json(incoming)) as { request: { uid: string } }
     const response = { uid: request.uid, allowed: false, status: { message: 'denied locally' } }
     outgoing.end(JSON.stringify({ ...review, response }))

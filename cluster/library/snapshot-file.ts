@@ -33,7 +33,8 @@ export async function writeSnapshotFile(path: string, { objects, origin }: Conte
   const createdAt = formatTime(clock.wallMs())
   const file = createPrivateFile(platform, `${path}.${random.int(2 ** 31)}.part`)
   try {
-    const [cluster, snapshot] = [definitionOf(origin, createdAt), snapshotOfKeys(crypto, restoredOf(objects))]
+    const cluster = definitionOf(origin, createdAt)
+    const snapshot = snapshotOfKeys(crypto, restoredOf(objects))
     await writeBackup(platform, file, { createdAt, cluster, files: new Map(), snapshot })
     disk.rename(file.path, path)
     disk.syncDirectory(dirname(path))

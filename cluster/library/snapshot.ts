@@ -32,9 +32,9 @@ export async function openSnapshot(source: SnapshotSource): Promise<Snapshot> {
 
 /** @throws RangeError if the objects may have fields that the cluster's release does not know */
 export function requireCompatible({ origin }: Snapshot, settings: Origin): void {
-  const [saved, own] = [origin, settings].map(({ kubernetesVersion = latestVersion }) => kubernetesVersion)
-  if (`${saved}` > `${own}`)
-    throw new RangeError(`cannot use a snapshot of Kubernetes ${saved} in a cluster of ${own}`)
+  const saved = origin.kubernetesVersion ?? latestVersion
+  const own = settings.kubernetesVersion ?? latestVersion
+  if (saved > own) throw new RangeError(`cannot use a snapshot of Kubernetes ${saved} in a cluster of ${own}`)
 }
 
 function absolute(path: SnapshotSource): string {

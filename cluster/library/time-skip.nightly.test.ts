@@ -56,7 +56,8 @@ t.test('a run that skips has the Events of one that does not, at the same times'
     }))
     return events.sort((a, b) => a.what.localeCompare(b.what) || a.atMs - b.atMs)
   }
-  const [skipped, full] = [await eventsOf(50 * minuteMs), await eventsOf(minuteMs)]
+  const skipped = await eventsOf(50 * minuteMs)
+  const full = await eventsOf(minuteMs)
   t.ok(full.length > 30)
   t.same(
     skipped.map(({ what }) => what),

@@ -58,10 +58,17 @@ t.test(
           .create(map, { dryRun: true })
         goneAt.set(name, secondsAt(metadata.creationTimestamp))
       }
-      const [allJobs, events] = [await informer(resources.jobs), await informer(resources.events)]
-      allJobs.onChange({ delete: ({ metadata }) => void note(`${metadata.name}`) })
+      const allJobs = await informer(resources.jobs)
+      const events = await informer(resources.events)
+      allJobs.onChange({
+        delete: ({ metadata }) => {
+          void note(`${metadata.name}`)
+        },
+      })
       events.onChange({
-        delete: ({ involvedObject, reason }) => void note(`${involvedObject.name} ${reason}`),
+        delete: ({ involvedObject, reason }) => {
+          void note(`${involvedObject.name} ${reason}`)
+        },
       })
     })
     await cluster.sleep(20_000)

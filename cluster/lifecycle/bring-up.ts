@@ -1,5 +1,6 @@
 /** Starts a cluster: preflight checks, certificates, the network, and then all processes at once. */
 import { messageOf } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type ClusterFile, clusterPaths, isWorker, type MachineRole } from '../definition/cluster-file.ts'
 import { replan } from '../definition/cluster-plan.ts'
 import { writeConfiguration } from '../definition/configuration.ts'
@@ -246,10 +247,12 @@ async function prepareCredentials({ platform, dir }: BringUpOptions, cluster: Cl
 
 function reasonsOf(managed: ManagedCluster, missing: readonly string[]): Readonly<Record<string, string>> {
   const { logs } = managed.paths
-  const reasons = missing.flatMap((name) => {
-    const reason = lastFailure(managed.platform.files, `${logs}/${name}.log`).lastError
-    return reason === undefined ? [] : [[name, reason] as const]
-  })
+  const reasons = missing
+    .map((name) => {
+      const reason = lastFailure(managed.platform.files, `${logs}/${name}.log`).lastError
+      return reason === undefined ? undefined : ([name, reason] as const)
+    })
+    .filter(isDefined)
   return Object.fromEntries(reasons)
 }
 
@@ -264,9 +267,9 @@ async function sampleImages(options: BringUpOptions): Promise<void> {
 
 /** `SKEDIA_SUPERVISED` makes a process exit with its supervisor. */
 function childEnvironment(shell: Shell): Readonly<Record<string, string>> {
-  const inherited = Object.entries(shell.env).flatMap(([name, value]) =>
-    value === undefined ? [] : [[name, value] as const],
-  )
+  const inherited = Object.entries(shell.env)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => [name, value] as const)
   return {
     ...mallocEnvironment('supervised'),
     ...Object.fromEntries(inherited),

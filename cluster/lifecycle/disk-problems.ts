@@ -33,10 +33,8 @@ function problemsOf(space: Space | undefined, path: string): readonly Problem[] 
   if (space.isReadOnly)
     return problem('disk-failed', `${path} is on a read-only file system`, 'dmesg', repair)
   const { freeBytes, freeInodes = fewInodes } = space
-  const [free, why] = [
-    `${Math.floor(freeBytes / 2 ** 20)} MiB free`,
-    'on this file system; no restart is needed',
-  ]
+  const free = `${Math.floor(freeBytes / 2 ** 20)} MiB free`
+  const why = 'on this file system; no restart is needed'
   if (freeBytes < fullBytes)
     return problem(
       'disk-full',

@@ -74,7 +74,10 @@ function untilReady(supervisor: ChildProcess): Promise<void> {
       reject(new CliError({ code: 'E_COMPONENT', message }))
     })
     supervisor.onLine = (line, stream) => {
-      if (stream !== 'stdout' || !line.startsWith('{')) return void output.push(line)
+      if (stream !== 'stdout' || !line.startsWith('{')) {
+        output.push(line)
+        return
+      }
       const event: UpEvent = JSON.parse(line)
       if (event.type === 'ready') resolve()
       if (event.type === 'degraded' || event.type === 'error') reject(failureOf(event))

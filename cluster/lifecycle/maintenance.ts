@@ -3,6 +3,7 @@
  * rotation, scheduled backups and the check of disk space.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { scheduleBackups } from './backup-schedule.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import type { Problem } from '../../lib/component/problem.ts'
@@ -30,11 +31,8 @@ export function resumeInBackground(managed: ManagedCluster): void {
   const { supervisor, journal, platform, paths } = managed
   const ownDirectories = () =>
     managed.cluster.processes
-      .flatMap(({ name, kind }) =>
-        kind === 'store' || kind === 'kubelet'
-          ? `${kind === 'store' ? paths.data : paths.nodes}/${name}`
-          : [],
-      )
+      .filter(({ kind }) => kind === 'store' || kind === 'kubelet')
+      .map(({ name, kind }) => `${kind === 'store' ? paths.data : paths.nodes}/${name}`)
       .filter((path) => platform.files.exists(path))
   let faults: readonly CertificateFault[] = []
   supervisor.addProblemSource(() => [
@@ -120,7 +118,9 @@ function dueChanges(managed: ManagedCluster, faults: readonly CertificateFault[]
   const name = managed.cluster.membership?.joining
   const due: Change[] = []
   if (faults.length > 0) {
-    const earlier = pending.flatMap((intent) => (intent.kind === 'certificate renewal' ? intent.users : []))
+    const earlier = pending
+      .filter((intent) => intent.kind === 'certificate renewal')
+      .flatMap((intent) => intent.users)
     const users = [...new Set([...usersOf(managed, faults), ...earlier])]
     due.push({ kind: 'certificate renewal', users, isUrgent: faults.some(isInvalid) })
   }
@@ -135,21 +135,21 @@ function dueChanges(managed: ManagedCluster, faults: readonly CertificateFault[]
 /** The warning that `status` shows instead of reporting each process that a recovery or upgrade stops. */
 function interruptionOf({ journal }: ManagedCluster): readonly Problem[] {
   const fixes = [{ command: 'skedia status', why: 'in a few seconds' }]
-  return journal.entries().flatMap(({ intent }) =>
-    isChange(intent)
-      ? []
-      : {
-          code: 'operation-unfinished',
-          severity: 'warning',
-          message: `skedia ${titleOf(intent)} is in progress`,
-          fixes,
-        },
-  )
+  return journal
+    .entries()
+    .filter(({ intent }) => !isChange(intent))
+    .map(({ intent }) => ({
+      code: 'operation-unfinished',
+      severity: 'warning',
+      message: `skedia ${titleOf(intent)} is in progress`,
+      fixes,
+    }))
 }
 
 /** The key rotation in which this machine has work left. A worker waits until a stage is announced. */
 function unfinishedRotationOf({ platform, dir, cluster }: ManagedCluster): RotationGoal | undefined {
-  const [announced, own] = [cluster.registry?.rotation, readRotation(platform.files, dir)]
+  const announced = cluster.registry?.rotation
+  const own = readRotation(platform.files, dir)
   if (isWorker(cluster)) return announced && !hasFinished(own, announced) ? announced : undefined
   return announced ?? (isUnfinished(own) ? own : undefined)
 }
@@ -178,12 +178,14 @@ function usersOf(
   { cluster, supervisor }: ManagedCluster,
   faults: readonly CertificateFault[],
 ): readonly string[] {
-  return cluster.processes.flatMap(({ name: process, kind }) => {
-    const { args } = supervisor.commandLineOf(process)
-    const isUsed = ({ name }: CertificateFault) =>
-      name === 'ca' ||
-      name.startsWith(`${process}-`) ||
-      args.some((arg) => arg.endsWith(`/${name}.crt`) || arg.endsWith(`/${name}.kubeconfig`))
-    return kind !== 'store' && faults.some(isUsed) ? process : []
-  })
+  return cluster.processes
+    .map(({ name: process, kind }) => {
+      const { args } = supervisor.commandLineOf(process)
+      const isUsed = ({ name }: CertificateFault) =>
+        name === 'ca' ||
+        name.startsWith(`${process}-`) ||
+        args.some((arg) => arg.endsWith(`/${name}.crt`) || arg.endsWith(`/${name}.kubeconfig`))
+      return kind !== 'store' && faults.some(isUsed) ? process : undefined
+    })
+    .filter(isDefined)
 }

@@ -1,5 +1,6 @@
 /** Decides which cluster `skedia up` starts, from its flags, the directory and perhaps a backup. */
 import { FilesError } from '../../lib/platform/files.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Backup } from '../state/backup/backup-file.ts'
 import {
   type ClusterFile,
@@ -153,7 +154,10 @@ function continued(
 ): ClusterFile {
   const [settings] = journal
     .entries()
-    .flatMap(({ intent, isCommitted }) => (intent.kind === 'upgrade' && isCommitted ? intent.settings : []))
+    .map(({ intent, isCommitted }) =>
+      intent.kind === 'upgrade' && isCommitted ? intent.settings : undefined,
+    )
+    .filter(isDefined)
   const cluster = toClusterFile({ ...existing, ...settings })
   requireStore(platform, { cluster, dir })
   requireNodes(platform, { cluster, dir })
@@ -224,7 +228,8 @@ function readExisting({
     return readClusterFile(files, dir)
   } catch (error) {
     if (backup === undefined || !(error instanceof CliError)) throw error
-    const [key, saved] = [`${clusterPaths(dir).pki}/ca.key`, backup.files.get('pki/ca.key')]
+    const key = `${clusterPaths(dir).pki}/ca.key`
+    const saved = backup.files.get('pki/ca.key')
     const hasSameCa =
       saved !== undefined && files.exists(key) && Buffer.compare(files.readBytes(key), saved) === 0
     const isElsewhere = allClusters(shell, files).some(({ cluster }) => cluster.id === backup.cluster.id)

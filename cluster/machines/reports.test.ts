@@ -7,7 +7,9 @@ import { Reports } from './reports.ts'
 
 const machineOf = (number: number) =>
   trusted<MachineRecord>({ number, address: `10.0.0.${number}`, role: 'control-plane' })
-const [own, rival, other] = [machineOf(1), machineOf(2), machineOf(3)]
+const own = machineOf(1)
+const rival = machineOf(2)
+const other = machineOf(3)
 const cluster = trusted<ClusterFile>({ machine: own, registry: { machines: [own, rival, other] } })
 const report = {
   version: '0.4.0',

@@ -2,6 +2,7 @@
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { ActiveImpairment, Impairment } from '../../lib/faults/impairments/impairment.ts'
 import type { Fix } from '../../lib/component/cli-error.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import {
   type ClusterFile,
   isWorker,
@@ -65,7 +66,8 @@ export class Reports {
   }
 
   receive(machine: MachineRecord, report: MachineReport): void {
-    const [last, atMs] = [this.#received.get(machine.number), this.#clock.monotonicMs()]
+    const last = this.#received.get(machine.number)
+    const atMs = this.#clock.monotonicMs()
     const adaptedMs = last ? Math.max(3 * (atMs - last.atMs), 0.7 * last.staleAfterMs) : 0
     this.#received.set(machine.number, {
       report: machine.role === 'worker' ? restrictToWorker(machine, report) : report,
@@ -93,9 +95,9 @@ export class Reports {
 
   unheard(cluster: ClusterFile): readonly number[] {
     if (this.isNew) return []
-    return controlPlaneOf(cluster).flatMap(({ number }) =>
-      number === cluster.machine?.number || this.of({ number }) ? [] : number,
-    )
+    return controlPlaneOf(cluster)
+      .filter(({ number }) => number !== cluster.machine?.number && !this.of({ number }))
+      .map(({ number }) => number)
   }
 
   summarize(cluster: ClusterFile): RemoteState {
@@ -105,15 +107,15 @@ export class Reports {
     const isHeard = (one: MachineRecord) =>
       !isWorker(cluster) && (!this.isNew || this.#received.has(one.number))
     const peers = all.filter((one) => !isSelf(one) && (one.role !== 'worker' || isHeard(one)))
-    const [etcd] = peers.flatMap((peer) => (this.of(peer)?.etcd ? [this.of(peer)?.etcd] : []))
+    const [etcd] = peers.filter((peer) => this.of(peer)?.etcd).map((peer) => this.of(peer)?.etcd)
     return {
       etcd,
       isNew: this.isNew,
       rotations: Object.fromEntries(peers.map((peer) => [peer.number, this.of(peer)?.rotation])),
-      rebuilding: peers.flatMap((peer) => (this.of(peer)?.isRebuilding ? peer.address : [])),
-      lastSeenRebuilding: peers.flatMap((peer) =>
-        !this.of(peer) && this.#received.get(peer.number)?.report.isRebuilding ? peer.address : [],
-      ),
+      rebuilding: peers.filter((peer) => this.of(peer)?.isRebuilding).map((peer) => peer.address),
+      lastSeenRebuilding: peers
+        .filter((peer) => !this.of(peer) && this.#received.get(peer.number)?.report.isRebuilding)
+        .map((peer) => peer.address),
       observations: peers.flatMap((peer) => this.#observationsOf(peer, !cluster.etcd && !etcd)),
       problems: peers.flatMap((peer) => [
         ...problemsOf(cluster, peer, this.of(peer)),
@@ -248,23 +250,25 @@ function restrictToWorker({ number }: MachineRecord, report: MachineReport): Mac
     ['n', 'kubelet'],
     ['p', 'proxy'],
   ] as const
-  const observations = processes.flatMap(([letter, kind]): Observation | [] => {
-    const name = `${letter}${number}`
-    const { view, health } = report.observations.find((one) => one.view.name === name) ?? {}
-    if (view === undefined) return []
-    return {
-      view: {
-        ...emptyView(name, kind),
-        phase: view.phase,
-        isPaused: view.isPaused,
-        pid: Number(view.pid) || undefined,
-        restarts: Number(view.restarts),
-        startedMs: Number(view.startedMs) || undefined,
-      },
-      health: health && { name, ready: Boolean(health.ready) },
-      isCut: false,
-    }
-  })
+  const observations = processes
+    .map(([letter, kind]): Observation | undefined => {
+      const name = `${letter}${number}`
+      const { view, health } = report.observations.find((one) => one.view.name === name) ?? {}
+      if (view === undefined) return undefined
+      return {
+        view: {
+          ...emptyView(name, kind),
+          phase: view.phase,
+          isPaused: view.isPaused,
+          pid: Number(view.pid) || undefined,
+          restarts: Number(view.restarts),
+          startedMs: Number(view.startedMs) || undefined,
+        },
+        health: health && { name, ready: Boolean(health.ready) },
+        isCut: false,
+      }
+    })
+    .filter(isDefined)
   const line = (text: unknown) => String(text).replace(/\s+/g, ' ').slice(0, 200)
   return {
     version: line(report.version),

@@ -9,6 +9,7 @@
  */
 import type { StoredPod } from '../../kubelet/state/stored-pods.ts'
 import { assertAllHandled, type WantedNetwork } from '../../lib/faults/active/wanted-state.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type ClusterFile, type ClusterNetwork, portOf, processesOfKind } from '../definition/cluster-file.ts'
 import { sourcePortsOf } from '../definition/cluster-plan.ts'
 
@@ -139,14 +140,14 @@ function partitionChains(ends: readonly End[], name: string): readonly string[] 
   const senders = ends.map(
     (end) => `${match('s', end)} ${end.side === undefined ? 'return' : `goto ${name}_${end.side}`}`,
   )
-  const sides = [...new Set(ends.flatMap(({ side }) => side ?? []))]
+  const sides = [...new Set(ends.map(({ side }) => side).filter(isDefined))]
   return [...sides.map((side) => chain(`${name}_${side}`, receivers(side))), chain(name, senders)]
 }
 
 /** The ends of a partition, with the most specific first, because the first rule that matches decides. */
 function endsOf({ cluster, network, pods }: RulesInput, partition: Partition): readonly End[] {
   const on = (side: End['side'], ...addresses: readonly (string | undefined)[]) =>
-    addresses.flatMap((address) => (address === undefined ? [] : { address, side }))
+    addresses.filter((address) => address !== undefined).map((address) => ({ address, side }))
   const onHost = (name: string, ports: string) =>
     on(partition.processes[name], network.bridgeAddress, network.ipv6?.bridgeAddress).map((end) => ({
       ...end,
@@ -158,9 +159,9 @@ function endsOf({ cluster, network, pods }: RulesInput, partition: Partition): r
       const { first, last } = sourcePortsOf(cluster, spec)
       return [`${portOf(spec, 'secure')}`, `${first}-${last}`].flatMap((ports) => onHost(spec.name, ports))
     }),
-    ...pods.flatMap(({ uid, addresses }) =>
-      uid in partition.pods ? on(partition.pods[uid], ...addresses) : [],
-    ),
+    ...pods
+      .filter(({ uid }) => uid in partition.pods)
+      .flatMap(({ uid, addresses }) => on(partition.pods[uid], ...addresses)),
     ...network.nodes.flatMap(({ node, address, podCidr, ipv6 }) => {
       const side = partition.processes[node]
       return [...on(side, address, ipv6?.address), ...on(side ?? partition.otherPods, podCidr, ipv6?.podCidr)]

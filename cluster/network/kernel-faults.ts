@@ -28,6 +28,7 @@ import {
   type StoredPod,
 } from '../../kubelet/state/stored-pods.ts'
 import { mountInfoPath, unmountUnder } from '../../lib/platform/host/mounts.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
@@ -160,7 +161,9 @@ export class KernelFaults {
     const outcomes = new Map<number, Outcome | 'hit nothing'>()
     for (const fault of begun) outcomes.set(fault.id, await outcomeOf(fault))
     await signalPods(this.#host, killed, 'SIGKILL')
-    const cuts = begun.flatMap((one) => (one.kind === 'power-cut' && 'node' in one.target ? one.target : []))
+    const cuts = begun
+      .map((one) => (one.kind === 'power-cut' && 'node' in one.target ? one.target : undefined))
+      .filter(isDefined)
     for (const { node } of cuts) this.shutDown.add(node)
     await Promise.all(cuts.map((target) => this.#volumes.cutPower(target)))
     return outcomes

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { hostLines, hostLinkOf, hostRules, nodeLines, overlayLinkOf, removalLines } from './network-plan.ts'
 
@@ -23,10 +24,12 @@ void t.test('every interface name fits into the kernel’s 15 characters', async
 
 void t.test('everything that is created on the host is removed', async (t) => {
   if (network === undefined) throw new Error('no network')
-  const made = hostLines(network).flatMap((line) => /^(?:link add|netns add) (\S+)/.exec(line)?.[1] ?? [])
-  const removed = removalLines(network).flatMap(
-    (line) => /^(?:link del|netns del) (\S+)/.exec(line)?.[1] ?? [],
-  )
+  const made = hostLines(network)
+    .map((line) => /^(?:link add|netns add) (\S+)/.exec(line)?.[1])
+    .filter(isDefined)
+  const removed = removalLines(network)
+    .map((line) => /^(?:link del|netns del) (\S+)/.exec(line)?.[1])
+    .filter(isDefined)
   t.same([...made, overlayLinkOf(network)].sort(), [...removed].sort())
 })
 

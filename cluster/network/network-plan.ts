@@ -8,6 +8,7 @@
  * Each node serves cluster DNS on its own loopback. Nodes and the host have a route to every pod range.
  * Service and NetworkPolicy rules exist only in the nodes' namespaces.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ClusterFile, ClusterNetwork, NodeNetworkSpec } from '../definition/cluster-file.ts'
 import { apiserverAliasesOf, portBlockSize } from '../definition/cluster-plan.ts'
 import { balancerTableOf } from './load-balancer/balancer-table.ts'
@@ -113,11 +114,13 @@ function ipv6NodeLines(network: ClusterNetwork, node: NodeNetworkSpec): readonly
   return [
     `addr add ${node.ipv6.address}/64 dev eth0 nodad`,
     `route replace ::/0 via ${network.ipv6.bridgeAddress}`,
-    ...network.nodes.flatMap((other) =>
-      other.node === node.node || other.ipv6 === undefined
-        ? []
-        : [`route replace ${other.ipv6.podCidr} via ${other.ipv6.address}`],
-    ),
+    ...network.nodes
+      .map((other) =>
+        other.node === node.node || other.ipv6 === undefined
+          ? undefined
+          : `route replace ${other.ipv6.podCidr} via ${other.ipv6.address}`,
+      )
+      .filter(isDefined),
   ]
 }
 

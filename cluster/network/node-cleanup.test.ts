@@ -29,7 +29,9 @@ t.test("the PID file of a system service is not taken for a runtime's directory"
   ])
     files.write(path, '')
   const removed: string[] = []
-  files.removeTree = (...parts) => void removed.push(parts.join('/'))
+  files.removeTree = (...parts) => {
+    removed.push(parts.join('/'))
+  }
   const processes = { ...platform.processes, run }
   await removeNodes({ ...platform, files, processes }, { cluster, dir: '/c', node: 'n1' })
   t.same(removed, ['/run/runc/id', '/run/skedia-crun/id'])
@@ -38,10 +40,8 @@ t.test("the PID file of a system service is not taken for a runtime's directory"
 t.test('a cleanup goes on after a step that fails, and lists only what may exist', async (t) => {
   const files = new FakeFiles()
   const run: Processes['run'] = ({ command }) => Promise.reject(new ProcessError({ command, code: 'ENOENT' }))
-  const [broken, target] = [
-    { ...platform, files, processes: { ...platform.processes, run } },
-    { cluster, dir: '/c' },
-  ]
+  const broken = { ...platform, files, processes: { ...platform.processes, run } }
+  const target = { cluster, dir: '/c' }
   t.same(await tryRemoveNodes(broken, target), [], 'a network that was never created')
 
   files.makeDirectory('/proc/sys/net/ipv4/conf/skabc123br')

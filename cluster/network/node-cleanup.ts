@@ -9,6 +9,7 @@ import { codeOf, messageOf } from '../../lib/platform/assert.ts'
 import { canonicalPath } from '../../lib/platform/host/canonical-path.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { unmountUnder } from '../../lib/platform/host/mounts.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
@@ -175,11 +176,14 @@ export async function tryRemoveNodes(
     'the network of the nodes',
     () => removeNodeNetwork(platform, network, node),
     () =>
-      removalLines(network, node).flatMap((line) => {
-        const [kind, , name = ''] = line.split(' ')
-        const exists = kind === 'link' ? hasLink(platform, name) : platform.files.exists(`/run/netns/${name}`)
-        return exists ? `ip ${line}` : []
-      }),
+      removalLines(network, node)
+        .map((line) => {
+          const [kind, , name = ''] = line.split(' ')
+          const exists =
+            kind === 'link' ? hasLink(platform, name) : platform.files.exists(`/run/netns/${name}`)
+          return exists ? `ip ${line}` : undefined
+        })
+        .filter(isDefined),
   )
   await attempt(
     `the cgroup ${cgroupOf(cluster)}`,

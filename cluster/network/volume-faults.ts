@@ -4,6 +4,7 @@ import { FaultRefused } from '../../lib/faults/refusal.ts'
 import { readStoredVolumes, type StoredVolume } from '../../kubelet/volumes/volume-disks.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import type { LoopDisk, LoopDiskHost } from '../../lib/platform/host/loop-disk.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { layoutOf } from '../definition/machines.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
@@ -49,11 +50,15 @@ export class VolumeFaults {
 
   /** Names what the fault affects, and what it spares although a real one would not. */
   evidenceOf(kind: 'power-cut' | 'full-disk', owner: FaultTarget): string {
-    const disks = this.#volumesOf(owner).flatMap((one) => (one.disk ? claimOf(one) : []))
+    const disks = this.#volumesOf(owner)
+      .filter((one) => one.disk)
+      .map((one) => claimOf(one))
     const done = kind === 'power-cut' ? 'dropped the unsynced data of' : 'filled the disk of'
     const parts = [disks.length > 0 ? `${done} ${disks.join(', ')}` : 'no claim has a disk on it']
     // Name the directories of all nodes, because a pod can share the directory of any node.
-    const directories = this.#volumesOf().flatMap((one) => (one.disk ? [] : claimOf(one)))
+    const directories = this.#volumesOf()
+      .filter((one) => !one.disk)
+      .map((one) => claimOf(one))
     if (kind === 'power-cut' && directories.length > 0)
       parts.push(`syncing was not tested for the directories ${directories.join(', ')}`)
     const member = processesOf(layoutOf(this.#found.cluster), owner).find(isMember)
@@ -69,7 +74,7 @@ export class VolumeFaults {
   /** Follows `cutPower`, once the node's pods and kubelet have exited. Returns the errors of failed disks. */
   async remount(node: FaultTarget): Promise<readonly unknown[]> {
     const results = await Promise.allSettled(this.#mountedDisksOf(node).map((disk) => disk.mount()))
-    return results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []))
+    return results.filter((result) => result.status === 'rejected').map((result) => result.reason)
   }
 
   /** Fills the disks of these owners, and frees all others. */
@@ -104,7 +109,9 @@ export class VolumeFaults {
   }
 
   #disksOf(owner?: FaultTarget): readonly LoopDisk[] {
-    return this.#volumesOf(owner).flatMap(({ disk }) => disk ?? [])
+    return this.#volumesOf(owner)
+      .map(({ disk }) => disk)
+      .filter(isDefined)
   }
 
   #mountedDisksOf(node: FaultTarget): readonly LoopDisk[] {

@@ -126,7 +126,8 @@ export class ClusterObserver implements Observer {
     const startMs = platform.clock.monotonicMs()
     const observations = (await supervisor.observeAll()).map((one) => this.#status.bridge(one))
     const seen = this.#status.read(await supervisor.status(observations), observations, supervisor.faults)
-    const [leader, term] = [seen.leader, leaderTerm(seen)]
+    const leader = seen.leader
+    const term = leaderTerm(seen)
     const leadership = leader === null || term === undefined ? undefined : { leader, term }
     const isTrafficOn = this.#options.isTrafficOn()
     const { version, failovers, trace } = this.#options.records.read()

@@ -29,7 +29,9 @@ export function narrate(
   const keyOf = ({ subject, to, term }: Failover): string => `${subject} ${to} ${term}`
   let told = new Set<string>()
   let leaderlessSinceMs: number | undefined
-  let [isLost, isDue, isLooking] = [false, false, false]
+  let isLost = false
+  let isDue = false
+  let isLooking = false
   const look = async (signal: AbortSignal): Promise<void> => {
     const { quorum, leader, members } = await supervisor.status(
       supervisor.remote ? undefined : await supervisor.observe(['store']),

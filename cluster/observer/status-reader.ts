@@ -1,4 +1,5 @@
 /** Converts the supervisor's status into dashboard frames, and caches each process's last response. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Fault, Frame, Member, MessageKind, Messages } from '../dashboard/index.ts'
 import { actorsOf, type Impairment } from '../../lib/faults/impairments/impairment.ts'
 import { type ActiveFault, isPowerLoss, processesUnder } from '../../lib/faults/active/active-fault.ts'
@@ -61,14 +62,16 @@ export class StatusReader {
   }
 
   read(status: ClusterStatus, observations: readonly Observation[], faults?: ActiveFaults): Seen {
-    const details = observations.flatMap((one): MemberDetail | [] => memberStatusOf(one) ?? [])
+    const details = observations.map((one): MemberDetail | undefined => memberStatusOf(one)).filter(isDefined)
     const messages = details.flatMap((detail) => this.#sentSinceLast(detail))
     for (const detail of details) this.#details.set(detail.name, detail)
     const isJoining = ({ name, term }: MemberRow): boolean =>
       term === null &&
       observations.some((one) => one.view.name === name && one.isJoining && processFaults(one).length === 0)
     const injected = faults?.list().flatMap((fault) => shownAs(fault, faults.layout)) ?? []
-    const unpowered = injected.flatMap((fault) => (fault.kind === 'no-power' ? fault.processes : []))
+    const unpowered = injected
+      .filter((fault) => fault.kind === 'no-power')
+      .flatMap((fault) => fault.processes)
     return {
       leader: status.quorum ? status.leader : null,
       toleratesLosing: status.toleratesLosing,
@@ -106,7 +109,8 @@ export class StatusReader {
       const earlier = new Map(Object.entries(before.sent[id] ?? {}))
       const counts = new Map<MessageKind, number>()
       for (const [type, total] of Object.entries(activity.sent[id] ?? {})) {
-        const [kind, more] = [messageKinds[type] ?? 'other', total - (earlier.get(type) ?? 0)]
+        const kind = messageKinds[type] ?? 'other'
+        const more = total - (earlier.get(type) ?? 0)
         // A restart sets the totals back to zero.
         if (more !== 0) counts.set(kind, (counts.get(kind) ?? 0) + (more > 0 ? more : total))
       }
@@ -117,7 +121,7 @@ export class StatusReader {
 
 function processFaults({ view, isCut }: Observation): readonly Fault[] {
   const kinds = [view.phase === 'down' && 'killed', view.isPaused && 'paused', isCut && 'isolated'] as const
-  return kinds.flatMap((kind) => (kind ? { kind, target: view.name } : []))
+  return kinds.map((kind) => (kind ? { kind, target: view.name } : undefined)).filter(isDefined)
 }
 
 /** Most faults of a process, machine or node show in the state of its processes, also on other hosts. */

@@ -1,5 +1,6 @@
 /** The observer's clients must measure a simulated store accurately and detect its violations. */
 import t from 'tap'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Failover } from '../dashboard/index.ts'
 import { RegisterCheck } from '../../harness/real/register-check.ts'
 import { simIdentity } from '../../lib/platform/sim/index.ts'
@@ -55,7 +56,8 @@ for (const isFaultKnown of [true, false]) {
       ...traffic
         .records()
         .slice(55)
-        .flatMap(({ ackedMs }) => ackedMs ?? []),
+        .map(({ ackedMs }) => ackedMs)
+        .filter(isDefined),
     )
     const errorMs = Math.abs((failover?.durationMs ?? Infinity) - (flowsMs - (killedMs ?? 0)))
     t.ok(errorMs <= (isFaultKnown ? 1 : 20), `off by ${errorMs} ms`)

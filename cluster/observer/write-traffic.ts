@@ -74,10 +74,8 @@ export class WriteTraffic {
     const records = this.records().filter(({ sequence }) => sequence >= this.#firstKept)
     if (records.length === 0) return
     const nextSequence = (records.at(-1)?.sequence ?? 0) + 1
-    const [key, rangeEnd] = [
-      encodeKey(this.#keys.keyOf(this.#firstKept)),
-      encodeKey(this.#keys.keyOf(nextSequence)),
-    ]
+    const key = encodeKey(this.#keys.keyOf(this.#firstKept))
+    const rangeEnd = encodeKey(this.#keys.keyOf(nextSequence))
     const response = await unlessUnavailable(
       this.#store.range({ key, rangeEnd }, { timeoutMs: 2_000, signal }),
     )

@@ -158,7 +158,9 @@ export class ManagedCluster {
     })
     const ended = Promise.allSettled([result])
     this.#operation = { command, controller, ended }
-    this.#tasks.run(command ?? 'operations', async () => void (await ended))
+    this.#tasks.run(command ?? 'operations', async () => {
+      await ended
+    })
     return result
   }
 

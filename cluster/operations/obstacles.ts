@@ -4,6 +4,7 @@ import { describeRow, kindOfRow, remedyFor } from '../../lib/faults/active/comma
 import { describeProcess, parseTarget, processesOf, widened } from '../../lib/faults/active/fault-target.ts'
 import { hasHarm } from '../../lib/faults/fault.ts'
 import { remedyOf } from '../../lib/faults/targets.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { machineOf } from '../definition/machine-list.ts'
 import { layoutOf } from '../definition/machines.ts'
@@ -39,18 +40,21 @@ export function obstaclesIn(cluster: ClusterFile, status: ClusterStatus): readon
       fix: returnOf(address),
     }))
   const shared = [...injected, ...unreachable].filter(({ processes }) => processes.length > 0)
-  const single = replicasOf(status).flatMap((replica) => {
-    const [{ name, state }, remedy] = [replica, remedyOf(replica)]
-    if (remedy === undefined || shared.some(({ processes }) => processes.includes(name))) return []
-    const place = !layout.processes.includes(name) && { why: `on ${machineOf(cluster, name)?.address}` }
-    const found = `${describeProcess(name)} is ${remedy === 'heal' ? 'cut off' : state}`
-    return {
-      processes: [name],
-      isShared: false,
-      found,
-      fix: { command: `skedia ${remedy} ${name}`, ...place },
-    }
-  })
+  const single = replicasOf(status)
+    .map((replica) => {
+      const { name, state } = replica
+      const remedy = remedyOf(replica)
+      if (remedy === undefined || shared.some(({ processes }) => processes.includes(name))) return undefined
+      const place = !layout.processes.includes(name) && { why: `on ${machineOf(cluster, name)?.address}` }
+      const found = `${describeProcess(name)} is ${remedy === 'heal' ? 'cut off' : state}`
+      return {
+        processes: [name],
+        isShared: false,
+        found,
+        fix: { command: `skedia ${remedy} ${name}`, ...place },
+      }
+    })
+    .filter(isDefined)
   return [...shared.map((one) => ({ ...one, isShared: true })), ...single]
 }
 

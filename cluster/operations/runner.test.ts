@@ -10,7 +10,9 @@ async function failWith(...errors: Error[]) {
   const { platform } = world.startProcess({ name: 'supervisor', machine: world.machine('host') })
   platform.files.makeDirectory('/cluster')
   let isFatal = false
-  const fatal = () => void (isFatal = true)
+  const fatal = () => {
+    isFatal = true
+  }
   const running = runOperation(
     { platform: { ...platform, fatal }, dir: '/cluster', signal: new AbortController().signal },
     newEntry({ kind: 'rotation', id: '1', subjects: ['ca'] }),

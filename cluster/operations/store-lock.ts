@@ -80,7 +80,8 @@ export class StoreLock {
   async release(): Promise<void> {
     if (this.#tasks.isClosed) return
     await this.#tasks.close()
-    const [key, value] = [this.#key, Buffer.from(JSON.stringify(this.#self))]
+    const key = this.#key
+    const value = Buffer.from(JSON.stringify(this.#self))
     const compare = [{ key, target: 'value', operator: '=', value } as const]
     if (this.#isRenewing)
       await this.#store
@@ -98,7 +99,9 @@ export class StoreLock {
 
   /** Returns the other holder, if there is one. */
   async #write(timeoutMs: number, signal?: AbortSignal): Promise<Holder | undefined> {
-    const [key, startMs, seen] = [this.#key, this.#clock.monotonicMs(), this.#seen]
+    const key = this.#key
+    const startMs = this.#clock.monotonicMs()
+    const seen = this.#seen
     // The holder cannot renew the lock while the store is unavailable, so that time does not count.
     this.#seen = undefined
     const [stored] = (await this.#store.range({ key }, { timeoutMs, signal })).kvs

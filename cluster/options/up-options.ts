@@ -4,6 +4,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime, sleep } from '../../lib/platform/clock.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { loopDiskObstacle, tryLoopDisk } from '../../lib/platform/host/loop-disk.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
@@ -79,7 +80,7 @@ export async function resolveCluster(
     })
   const others = allClusters(shell, platform.files).filter((found) => found.dir !== options.dir)
   const shape = resolveShape(requested, existing)
-  const taken = new Set(others.flatMap(({ cluster }) => cluster.network?.index ?? []))
+  const taken = new Set(others.map(({ cluster }) => cluster.network?.index).filter(isDefined))
   const networkIndex =
     runtime.kind === 'fake'
       ? undefined

@@ -2,6 +2,7 @@
  * Builds the cluster's status from observations of its processes. Pure. The field names are the stable output
  * of `status -o json`.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
@@ -109,7 +110,9 @@ export function clusterStatus(input: StatusInput): ClusterStatus {
     kubeconfig: input.kubeconfig,
     runtime: cluster.runtime,
     impairments: input.impairments ?? [],
-    faults: faults.flatMap((one) => (one.kind === 'impairment' || isOfProcess(one) ? [] : rowOf(one))),
+    faults: faults
+      .map((one) => (one.kind === 'impairment' || isOfProcess(one) ? undefined : rowOf(one)))
+      .filter(isDefined),
     processes: observations
       .filter((one) => one.view.kind !== 'store')
       .map((one) => processRow(one, input.nowMs)),
@@ -121,7 +124,9 @@ export function clusterStatus(input: StatusInput): ClusterStatus {
     ),
     { kind: 'cut', links: partitioned },
   ]
-  const blocked = silentLinks(observations, known).flatMap(({ link, isBlocked }) => (isBlocked ? [link] : []))
+  const blocked = silentLinks(observations, known)
+    .filter(({ isBlocked }) => isBlocked)
+    .map(({ link }) => link)
   const store = etcd ? etcdHealth(etcd) : ownHealth(input, [...known, { kind: 'cut', links: blocked }])
   const flag = nameFlag(input)
   const addressOf = (name: string) => machineOf(cluster, name)?.address
@@ -177,7 +182,8 @@ function ownHealth(
   const voterCount = leaderStatus?.voterCount ?? voters.length
   // A new member follows the leader before it learns that it is a learner.
   const following = voters
-    .flatMap((one) => (follows(one, leaderStatus) ? one.view.name : []))
+    .filter((one) => follows(one, leaderStatus))
+    .map((one) => one.view.name)
     .slice(0, voterCount)
   const majority = Math.floor(voterCount / 2) + 1
   const hasQuorum = leader !== undefined && following.length >= majority

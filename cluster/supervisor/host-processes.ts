@@ -2,6 +2,7 @@
 import type { ContainerState } from '../../lib/api/types.ts'
 import type { HostProcess } from '../../kubelet/index.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import {
   type ClusterFile,
@@ -67,7 +68,8 @@ export class ProcessFiles {
     // The watchdog comes first, so that it is also killed first.
     const running = [listing.watchdog?.view() ?? [], listing.views]
       .flat()
-      .flatMap(({ name, pid }) => (pid === undefined ? [] : [{ name, pid }]))
+      .map(({ name, pid }) => (pid === undefined ? undefined : { name, pid }))
+      .filter(isDefined)
     try {
       this.#recorded = recordChildren(platform, paths.children, running, this.#recorded)
       platform.files.write(paths.hostProcesses, JSON.stringify(hostProcessesOf(dir, listing)), {
@@ -94,13 +96,13 @@ function hostProcessesOf(
   dir: string,
   { cluster, metricsToken, views, epochMs }: Listing,
 ): readonly HostProcess[] {
-  return views.flatMap((view): readonly HostProcess[] => {
-    const spec = processNamed(cluster, view.name)
-    const { name, kind } = spec
-    const node = mirrorNodeOf(cluster, spec)
-    if (node === undefined) return []
-    return [
-      {
+  return views
+    .map((view): HostProcess | undefined => {
+      const spec = processNamed(cluster, view.name)
+      const { name, kind } = spec
+      const node = mirrorNodeOf(cluster, spec)
+      if (node === undefined) return undefined
+      return {
         name,
         component: kind === 'store' || kind === 'front' ? kind : `kube-${kind}`,
         tier: kind === 'proxy' ? 'node' : 'control-plane',
@@ -114,9 +116,9 @@ function hostProcessesOf(
         restarts: Math.max(0, (view.starts ?? 0) - 1),
         isReady: view.pid !== undefined && !view.isPaused,
         state: stateOf(view, epochMs),
-      },
-    ]
-  })
+      }
+    })
+    .filter(isDefined)
 }
 
 /** Without Node's own flags. The store's token is hidden, because join tokens are derived from it. */

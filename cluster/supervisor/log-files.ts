@@ -2,6 +2,7 @@
 import { fieldOf } from '../../lib/api/meta/json.ts'
 import { parseTime } from '../../lib/platform/clock.ts'
 import type { Files } from '../../lib/platform/files.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { Observation } from './observation.ts'
 
@@ -53,7 +54,8 @@ export function lastFailure(
   sinceMs = 0,
 ): Pick<Observation, 'lastError' | 'lastErrorCode'> {
   const lines = lastLines(files, path, 20)
-    .flatMap((line) => parseLogLine(line) ?? [])
+    .map((line) => parseLogLine(line))
+    .filter(isDefined)
     .filter((line) => (parseTime(line.time) ?? sinceMs) >= sinceMs)
   const last =
     lines.findLast((line) => line.level === 'error') ??

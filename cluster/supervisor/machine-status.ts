@@ -42,7 +42,7 @@ export function machineStatus(evidence: Evidence, toleratesLosing: number): Mach
   const controlPlane = machines.filter(({ role }) => role === 'control-plane')
   // Only cut links are needed here. All other faults show in the state of their processes.
   const cuts = [
-    ...impairments.flatMap((one) => (one.kind === 'cut' ? one.links : [])),
+    ...impairments.filter((one) => one.kind === 'cut').flatMap((one) => one.links),
     ...partitionedLinks(layoutOf(cluster), faults),
   ]
   const canLose = (count: number) =>
@@ -57,9 +57,9 @@ export function apiserversUnknownTo(cluster: ClusterFile, { args }: ProcessView)
   // The clients on a joined machine use its load balancer.
   const urls = cluster.shape.hasMachines && args?.find((arg) => arg.startsWith('--master='))?.split(',')
   if (!urls) return []
-  return processesOfKind(cluster, 'apiserver').flatMap((spec) =>
-    urls.some((url) => url.endsWith(`:${portOf(spec, 'secure')}`)) ? [] : spec.name,
-  )
+  return processesOfKind(cluster, 'apiserver')
+    .filter((spec) => !urls.some((url) => url.endsWith(`:${portOf(spec, 'secure')}`)))
+    .map((spec) => spec.name)
 }
 
 /** Whether kubectl, a controller-manager, a scheduler and a kubelet would still have a path to the store. */
@@ -70,9 +70,9 @@ function worksWithout(
 ): boolean {
   const gone = new Set(lost.flatMap(({ processes }) => processes))
   const left = (kind: string) =>
-    observations.flatMap((one) =>
-      one.view.kind === kind && isWorking(one) && !gone.has(one.view.name) ? one.view : [],
-    )
+    observations
+      .filter((one) => one.view.kind === kind && isWorking(one) && !gone.has(one.view.name))
+      .map((one) => one.view)
   const isLinked = (one: string, other: string) =>
     !cuts.some((link) => link.includes(one) && link.includes(other))
   // A worker is not told of an external etcd, but sees that there are no members.

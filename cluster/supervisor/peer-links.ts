@@ -3,6 +3,7 @@ import type { Problem } from '../../lib/component/problem.ts'
 import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 import type { Link } from '../../lib/faults/links.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 import { isDiverged, isForked, isRefused } from './quorum-diagnosis.ts'
@@ -23,23 +24,29 @@ export function silentLinks(
   observations: readonly Observation[],
   impairments: readonly Impairment[],
 ): readonly SilentLink[] {
-  const members = observations.flatMap((one) => {
-    const status = memberStatusOf(one)
-    const isExcused = one.isCut || one.hasHostFault || isForked(one) || isDiverged(one) || isRefused(one)
-    return status && !status.isLearner && !isExcused ? { ...status, name: one.view.name } : []
-  })
+  const members = observations
+    .map((one) => {
+      const status = memberStatusOf(one)
+      const isExcused = one.isCut || one.hasHostFault || isForked(one) || isDiverged(one) || isRefused(one)
+      return status && !status.isLearner && !isExcused ? { ...status, name: one.view.name } : undefined
+    })
+    .filter(isDefined)
   return members.flatMap((one, at) =>
-    members.slice(at + 1).flatMap((other): SilentLink | [] => {
-      // Both ends must agree, because one may remember the time before the other's restart. A leader and a
-      // member of an older release report no probes, so the other end decides alone.
-      const reports = [
-        ...(one.silentPeers ? [one.silentPeers[other.id]] : []),
-        ...(other.silentPeers ? [other.silentPeers[one.id]] : []),
-      ]
-      const link: Link = [one.name, other.name]
-      if (reports.length === 0 || reports.includes(undefined) || !canVote(impairments, link)) return []
-      return { link, isBlocked: !reports.includes('pending') }
-    }),
+    members
+      .slice(at + 1)
+      .map((other): SilentLink | undefined => {
+        // Both ends must agree, because one may remember the time before the other's restart. A leader and a
+        // member of an older release report no probes, so the other end decides alone.
+        const reports = [
+          ...(one.silentPeers ? [one.silentPeers[other.id]] : []),
+          ...(other.silentPeers ? [other.silentPeers[one.id]] : []),
+        ]
+        const link: Link = [one.name, other.name]
+        if (reports.length === 0 || reports.includes(undefined) || !canVote(impairments, link))
+          return undefined
+        return { link, isBlocked: !reports.includes('pending') }
+      })
+      .filter(isDefined),
   )
 }
 

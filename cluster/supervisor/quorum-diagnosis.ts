@@ -2,6 +2,7 @@
  * Explains a missing quorum. `skedia recover` discards writes if the quorum still exists somewhere, so the
  * verdict `lost` needs proof: every member that does not respond is known to have lost its data. Pure.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { memberStatusOf, type Observation } from './observation.ts'
 
 export interface QuorumDiagnosis {
@@ -43,7 +44,7 @@ export function diagnoseQuorum(members: readonly Observation[]): QuorumDiagnosis
 
 /** The voters, according to the member that has applied the most entries. */
 export function votersAmong(members: readonly Observation[]): readonly string[] {
-  const statuses = members.flatMap((one) => memberStatusOf(one) ?? [])
+  const statuses = members.map((one) => memberStatusOf(one)).filter(isDefined)
   const [newest] = statuses.toSorted((one, other) => other.appliedIndex - one.appliedIndex)
   return (
     newest?.voters ?? members.filter((one) => !memberStatusOf(one)?.isLearner).map(({ view }) => view.name)

@@ -6,6 +6,7 @@
  * does not block the others.
  */
 import { sleep } from '../../lib/platform/clock.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { HttpClient, TlsIdentity } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { type ClusterFile, isWorker, type ProcessKind } from '../definition/cluster-file.ts'
@@ -111,7 +112,9 @@ export async function awaitServing({
   const deadlineMs = clock.monotonicMs() + timeoutMs
   for (;;) {
     const { problems } = await supervisor.status()
-    const missing = problems.flatMap(({ code }) => (code.startsWith('no-') ? code.slice('no-'.length) : []))
+    const missing = problems
+      .filter(({ code }) => code.startsWith('no-'))
+      .map(({ code }) => code.slice('no-'.length))
     if (missing.length === 0 || clock.monotonicMs() > deadlineMs)
       return { missing, timedOut: missing.length > 0 }
     await sleep(clock, pollMs, signal)
@@ -223,11 +226,9 @@ async function readyNodes(
 ): Promise<string | undefined> {
   const { cluster } = options
   const wanted = [
-    ...all.flatMap((one) =>
-      one.view.kind === 'kubelet' && !isGivenUp(one) && one.view.name !== 'fake'
-        ? [nodeNameOf(cluster, one.view.name)]
-        : [],
-    ),
+    ...all
+      .filter((one) => one.view.kind === 'kubelet' && !isGivenUp(one) && one.view.name !== 'fake')
+      .map((one) => nodeNameOf(cluster, one.view.name)),
     ...Array.from({ length: cluster.shape.fakeNodes }, (_, index) => `fake-${index + 1}`),
   ]
   const list = await readApi(options, api, '/api/v1/nodes')
@@ -258,14 +259,16 @@ async function readApi(
 export function namesOfReadyNodes(list: unknown): readonly string[] {
   const items = field(list, 'items')
   if (!Array.isArray(items)) return []
-  return items.flatMap((node: unknown) => {
-    const conditions = field(field(node, 'status'), 'conditions')
-    const isReady =
-      Array.isArray(conditions) &&
-      conditions.some((one: unknown) => field(one, 'type') === 'Ready' && field(one, 'status') === 'True')
-    const name = field(field(node, 'metadata'), 'name')
-    return isReady && typeof name === 'string' ? [name] : []
-  })
+  return items
+    .map((node: unknown) => {
+      const conditions = field(field(node, 'status'), 'conditions')
+      const isReady =
+        Array.isArray(conditions) &&
+        conditions.some((one: unknown) => field(one, 'type') === 'Ready' && field(one, 'status') === 'True')
+      const name = field(field(node, 'metadata'), 'name')
+      return isReady && typeof name === 'string' ? name : undefined
+    })
+    .filter(isDefined)
 }
 
 function field(value: unknown, name: string): unknown {

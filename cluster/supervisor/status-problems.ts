@@ -6,6 +6,7 @@ import type { ActiveFault } from '../../lib/faults/active/active-fault.ts'
 import { describeActive, nameOf, remedyFor } from '../../lib/faults/active/commands.ts'
 import type { Link } from '../../lib/faults/links.ts'
 import type { Problem } from '../../lib/component/problem.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { isStalled, isWorking, memberStatusOf, type Observation } from './observation.ts'
 import { blockedLinkProblem } from './peer-links.ts'
 import { diagnoseQuorum, isDiverged, isForked, isHeldDown, isRefused, lossOf } from './quorum-diagnosis.ts'
@@ -45,8 +46,8 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
     // Without a quorum, missing leaders and unready processes are only consequences.
     ...(evidence.quorum ? controlPlaneProblems(observations) : []),
     ...observations.flatMap((one) => reportedProblems(one, evidence.quorum)),
-    ...evidence.members.flatMap((row) => memberProblem(row, evidence) ?? []),
-    ...observations.flatMap((one) => processProblem(one, evidence.quorum) ?? []),
+    ...evidence.members.map((row) => memberProblem(row, evidence)).filter(isDefined),
+    ...observations.map((one) => processProblem(one, evidence.quorum)).filter(isDefined),
     ...evidence.impairments.map(impairmentProblem),
     ...evidence.blocked.map((link) => blockedLinkProblem(link, evidence.addressOf)),
   ]
@@ -181,20 +182,22 @@ function controlPlaneProblems(observations: readonly Observation[]): readonly Pr
     ['controller-manager', 'no-controller-leader', 'is the leader', ', so nothing is reconciled'],
     ['scheduler', 'no-scheduler-leader', 'is the leader', ', so new pods stay Pending'],
   ] as const
-  return roles.flatMap(([kind, code, state, effect]) => {
-    const replicas = observations.filter(({ view }) => view.kind === kind)
-    const stuck = replicas.find((one) => one.health?.leading && !isWorking(one))
-    const first = stuck ?? replicas.find(isHeldDown) ?? replicas[0]
-    const isServed =
-      replicas.some((one) => isWorking(one) && (kind === 'apiserver' || one.health?.leading)) ||
-      replicas.some(isSlow)
-    const cause = stuck
-      ? `the leading ${kind} ${stuck.view.name} ${stateOf(stuck).text}`
-      : `no ${kind} ${state}`
-    return first && !isServed
-      ? { code, severity: 'error', message: cause + effect, fixes: [stateOf(first).fix] }
-      : []
-  })
+  return roles
+    .map(([kind, code, state, effect]): Problem | undefined => {
+      const replicas = observations.filter(({ view }) => view.kind === kind)
+      const stuck = replicas.find((one) => one.health?.leading && !isWorking(one))
+      const first = stuck ?? replicas.find(isHeldDown) ?? replicas[0]
+      const isServed =
+        replicas.some((one) => isWorking(one) && (kind === 'apiserver' || one.health?.leading)) ||
+        replicas.some(isSlow)
+      const cause = stuck
+        ? `the leading ${kind} ${stuck.view.name} ${stateOf(stuck).text}`
+        : `no ${kind} ${state}`
+      return first && !isServed
+        ? { code, severity: 'error', message: cause + effect, fixes: [stateOf(first).fix] }
+        : undefined
+    })
+    .filter(isDefined)
 }
 
 function memberProblem(

@@ -208,7 +208,10 @@ void t.test('the end of a fault starts no member while a recovery replaces the s
   files.write(clusterPaths('/c').journal, JSON.stringify({ format: 1, entries }))
   await supervisor.faults.end(() => true)
   t.same(
-    supervisor.views().flatMap(({ name, phase }) => (phase === 'down' ? name : [])),
+    supervisor
+      .views()
+      .filter(({ phase }) => phase === 'down')
+      .map(({ name }) => name),
     ['m3'],
   )
 })
@@ -219,7 +222,11 @@ void t.test('members whose faults end during a recovery start when that recovery
   const managed = new ManagedCluster(trusted({ platform, dir: '/c', onNote: () => {} }), supervisor)
   await act(supervisor, 'kill', 'm2')
   await act(supervisor, 'kill', 'm3')
-  const phases = () => supervisor.views().flatMap(({ kind, phase }) => (kind === 'store' ? phase : []))
+  const phases = () =>
+    supervisor
+      .views()
+      .filter(({ kind }) => kind === 'store')
+      .map(({ phase }) => phase)
   const intent = { kind: 'rebuild', cause: 'recover', aside: '/c/old', running: ['m1', 'a1'] } as const
   const rebuild = rebuildOperation(managed, intent, { managed })
   const perform: typeof rebuild.perform = async (step, timeoutMs) => {

@@ -141,7 +141,10 @@ export class Supervisor {
       })
     this.faults = new ActiveFaults(options.platform.clock, this.faultDriver)
     this.addProblemSource(() =>
-      this.faults.list().flatMap((one) => (isOfProcess(one) ? [] : faultProblem(one))),
+      this.faults
+        .list()
+        .filter((one) => !isOfProcess(one))
+        .map((one) => faultProblem(one)),
     )
   }
 
@@ -166,7 +169,9 @@ export class Supervisor {
   /** Awaits `listener` whenever the apiservers or their faults change. @returns a function that removes it */
   onRoutingChange(listener: () => Promise<unknown>): () => void {
     this.#routingListeners.add(listener)
-    return () => void this.#routingListeners.delete(listener)
+    return () => {
+      this.#routingListeners.delete(listener)
+    }
   }
 
   /**
@@ -236,7 +241,7 @@ export class Supervisor {
     const { processes } = this.faults.wanted()
     const isHeld = (name: string) => processes.has(name) && processes.get(name) !== 'paused'
     const selected = this.#cluster.processes.filter(isSelected).map(({ name }) => this.#process(name))
-    await Promise.all(selected.flatMap((one) => (isHeld(one.name) ? [] : one.start())))
+    await Promise.all(selected.filter((one) => !isHeld(one.name)).map((one) => one.start()))
   }
 
   /** Starts the processes whose faults ended while an operation did not let them start. */
@@ -360,7 +365,9 @@ export class Supervisor {
     const faults = this.faults.list()
     this.#faultSync?.cancel()
     if (!faults.every(isOfProcess))
-      this.#faultSync = clock.setTimer(faultSyncMs, () => void this.#syncFaults())
+      this.#faultSync = clock.setTimer(faultSyncMs, () => {
+        void this.#syncFaults()
+      })
     if (deepEqual(faults, this.#recordedFaults)) return
     const begun = faults.filter((one) => 'target' in one && !this.#recordedFaults.includes(one))
     if (begun.some((one) => processesUnder(layout, one).some(isMember)))

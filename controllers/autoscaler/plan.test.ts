@@ -5,6 +5,7 @@ import { formatTime } from '../../lib/api/meta/time.ts'
 import type { HorizontalPodAutoscaler, Pod } from '../../lib/api/persisted.ts'
 import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { HorizontalPodAutoscalerSpec, MetricSpec } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 import { decide, emptyHistory, type ScaleHistory, withChange } from './behavior.ts'
@@ -46,11 +47,13 @@ const podsOf = (count: number) => Array.from({ length: count }, (_, index) => po
 
 /** CPU usage in millicores per pod; undefined for a pod without a metric. */
 function usage(...millis: readonly (number | undefined)[]): Reading {
-  const readings = millis.flatMap((milli, index) =>
-    milli === undefined
-      ? []
-      : [[`p${index}`, { milli: BigInt(milli), atMs: nowMs, windowMs: 30_000 }] as const],
-  )
+  const readings = millis
+    .map((milli, index) =>
+      milli === undefined
+        ? undefined
+        : ([`p${index}`, { milli: BigInt(milli), atMs: nowMs, windowMs: 30_000 }] as const),
+    )
+    .filter(isDefined)
   return { type: 'pods', readings: new Map(readings) }
 }
 

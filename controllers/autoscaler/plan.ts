@@ -11,6 +11,7 @@ import { parseQuantity, toNumber } from '../../lib/api/meta/quantity.ts'
 import { formatTime } from '../../lib/api/meta/time.ts'
 import type { HorizontalPodAutoscaler, Pod } from '../../lib/api/persisted.ts'
 import type { HorizontalPodAutoscalerStatus, MetricStatus } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { decide, type Reason, type ScaleHistory } from './behavior.ts'
 import { failureReasons, propose, type Proposal, type Reading } from './proposal.ts'
 import { MetricError } from './replicas.ts'
@@ -136,7 +137,7 @@ function planByMetrics(
 ): AutoscalerPlan {
   const { autoscaler, scale, history, nowMs } = observed
   const { proposals, failures } = evaluate(observed)
-  const found = proposals.flatMap((proposal) => (proposal ? [proposal] : []))
+  const found = proposals.map((proposal) => (proposal ? proposal : undefined)).filter(isDefined)
   const highest = found.reduce<Proposal | undefined>(
     (best, each) => (best && best.replicas >= each.replicas ? best : each),
     undefined,

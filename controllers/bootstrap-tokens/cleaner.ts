@@ -13,8 +13,9 @@ const waitMsMax = 86_400_000
 
 export const tokenCleanerController: Controller = {
   name: 'token-cleaner-controller',
-  start: (setup) =>
-    void setup.reconcileEach(secrets, { name: 'token-cleaner', scope: tokenScope, reconcile }),
+  start: (setup) => {
+    setup.reconcileEach(secrets, { name: 'token-cleaner', scope: tokenScope, reconcile })
+  },
 }
 
 async function reconcile(context: ControllerContext, secret: Secret): Promise<ReconcileResult | void> {

@@ -8,6 +8,7 @@ import { secrets } from '../../lib/api/core/secret.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { ConfigMap } from '../../lib/api/persisted.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { type SigningToken, signingToken, tokenScope } from './token.ts'
 
@@ -52,7 +53,8 @@ async function reconcile(context: ControllerContext, map: ConfigMap): Promise<vo
   const tokens = context
     .read(secrets, tokenScope)
     .list()
-    .flatMap((secret) => signingToken(secret, context.nowMs()) ?? [])
+    .map((secret) => signingToken(secret, context.nowMs()))
+    .filter(isDefined)
   const data = signedData(map.data, tokens, context.platform.crypto)
   if (data !== map.data) await context.publish(configMaps, { ...map, data })
 }

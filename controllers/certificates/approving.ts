@@ -43,8 +43,9 @@ export function approvalRules({ spec, status }: CertificateSigningRequest): read
 
 export const certificateApprovingController: Controller = {
   name: 'certificatesigningrequest-approving-controller',
-  start: (setup) =>
-    void setup.reconcileEach(certificateSigningRequests, { name: 'certificate-approving', reconcile }),
+  start: (setup) => {
+    setup.reconcileEach(certificateSigningRequests, { name: 'certificate-approving', reconcile })
+  },
 }
 
 async function reconcile(context: ControllerContext, request: CertificateSigningRequest): Promise<void> {

@@ -23,6 +23,7 @@ import {
 import type { Node, Service, Unsaved } from '../../lib/api/persisted.ts'
 import type { LoadBalancerStatus } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
@@ -88,7 +89,7 @@ export function chooseAddress(range: IpBlock, service: Service, all: readonly Un
 }
 
 function addressesOf({ status }: Unsaved<Service>): readonly string[] {
-  return (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? [])
+  return (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip).filter(isDefined)
 }
 
 interface Balancer {
@@ -245,12 +246,15 @@ function localRoutes(processes: Processes, bridge: string): Routes {
 
 /** Parses lines such as `10.244.1.0/24 via 10.64.0.11`. */
 export function parseRoutes(text: string): readonly Route[] {
-  return text.split('\n').flatMap((line) => {
-    const [, destinationCidr, nodeAddress] = /^(\S+\/\d+) via (\S+)/.exec(line) ?? []
-    return destinationCidr === undefined || nodeAddress === undefined
-      ? []
-      : [{ destinationCidr, nodeAddress }]
-  })
+  return text
+    .split('\n')
+    .map((line) => {
+      const [, destinationCidr, nodeAddress] = /^(\S+\/\d+) via (\S+)/.exec(line) ?? []
+      return destinationCidr === undefined || nodeAddress === undefined
+        ? undefined
+        : { destinationCidr, nodeAddress }
+    })
+    .filter(isDefined)
 }
 
 /** An instance exists as long as its network namespace does. */

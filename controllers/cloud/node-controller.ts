@@ -18,12 +18,13 @@ const checkMs = 5_000
 export function cloudNodeController(instances: Instances): Controller {
   return {
     name: 'cloud-node-controller',
-    start: (setup) =>
-      void setup.reconcileEach(nodes, {
+    start: (setup) => {
+      setup.reconcileEach(nodes, {
         name: 'cloud-node',
         when: isNew,
         reconcile: (context, node) => initialize(context, instances, node),
-      }),
+      })
+    },
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import { nodes } from '../../lib/api/core/node.ts'
 import type { Node } from '../../lib/api/persisted.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import type { Route, Routes } from './provider.ts'
 
@@ -48,10 +49,12 @@ async function reconcile(
 export function routesOf({ spec, status }: Node): readonly Route[] {
   const addresses = (status?.addresses ?? []).filter(({ type }) => type === 'InternalIP')
   const ranges = spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : [])
-  return ranges.flatMap((destinationCidr) => {
-    const own = addresses.find(({ address }) => address.includes(':') === destinationCidr.includes(':'))
-    return own ? [{ destinationCidr, nodeAddress: own.address }] : []
-  })
+  return ranges
+    .map((destinationCidr) => {
+      const own = addresses.find(({ address }) => address.includes(':') === destinationCidr.includes(':'))
+      return own ? { destinationCidr, nodeAddress: own.address } : undefined
+    })
+    .filter(isDefined)
 }
 
 function keyOf({ destinationCidr, nodeAddress }: Route): string {

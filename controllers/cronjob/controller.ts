@@ -12,6 +12,7 @@ import type { CronJobStatus } from '../../lib/api/types.ts'
 import { referenceTo } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { addOwnerIndexes, controllerIndex } from '../framework/adoption.ts'
 import type {
   ConfirmedContext,
@@ -39,12 +40,14 @@ async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<
   const { uid, namespace } = cronJob.metadata
   const jobs = context.read(jobResource)
   // A Job that has lost its owner reference still counts as active until it finishes.
-  const missing = (cronJob.status?.active ?? []).flatMap(({ name = '', uid: active = '' }) => {
-    const job = jobs.get(namespace, name)
-    return job?.metadata.uid === active && (isControlledBy(job, cronJob) || !isJobFinished(job))
-      ? []
-      : [active]
-  })
+  const missing = (cronJob.status?.active ?? [])
+    .map(({ name = '', uid: active = '' }) => {
+      const job = jobs.get(namespace, name)
+      return job?.metadata.uid === active && (isControlledBy(job, cronJob) || !isJobFinished(job))
+        ? undefined
+        : active
+    })
+    .filter(isDefined)
   const owned = jobs.byIndex(controllerIndex, uid)
   const memory = context.memory(noSchedule)
   const schedule = `${cronJob.spec?.schedule} ${cronJob.spec?.timeZone}`

@@ -1,4 +1,5 @@
 /** The DaemonSet controller; `plan.ts` has the logic. Source: Kubernetes pkg/controller/daemon. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import { controllerRevisions } from '../../lib/api/apps/controller-revision.ts'
 import { daemonSets } from '../../lib/api/apps/daemon-set.ts'
@@ -84,9 +85,7 @@ async function reconcile(context: ControllerContext, set: DaemonSet): Promise<Re
   }
   throwIfFailed(refusal)
   const availableMs = untilAllAvailableMs(pods, set.spec?.minReadySeconds ?? 0, context.nowMs())
-  const delaysMs = [waitMs, availableMs, ...backoffsLeftMs(failures, clock.monotonicMs())].flatMap(
-    (ms) => ms ?? [],
-  )
+  const delaysMs = [waitMs, availableMs, ...backoffsLeftMs(failures, clock.monotonicMs())].filter(isDefined)
   return { requeueAfterMs: delaysMs.length > 0 ? Math.min(...delaysMs) : undefined }
 }
 

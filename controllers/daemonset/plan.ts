@@ -19,6 +19,7 @@ import { resolveIntOrPercent } from '../../lib/api/meta/int-or-string.ts'
 import { parseTime } from '../../lib/api/meta/time.ts'
 import type { DaemonSet, Node, Pod } from '../../lib/api/persisted.ts'
 import type { DaemonSetStatus } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { byName, compareTexts } from '../framework/adoption.ts'
 import { podBurstMax } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
@@ -239,7 +240,7 @@ function surge(observed: ObservedDaemonSet, views: readonly NodeView[], maxSurge
 function statusOf(observed: ObservedDaemonSet, views: readonly NodeView[]): DaemonSetStatus {
   const { set } = observed
   const wanted = views.filter(({ fit }) => fit.shouldRun)
-  const counted = wanted.flatMap(({ oldest }) => oldest ?? [])
+  const counted = wanted.map(({ oldest }) => oldest).filter(isDefined)
   const has = (test: (pod: Pod) => boolean) => counted.filter(test).length
   const available = has((pod) => isAvailable(observed, pod))
   return {

@@ -17,7 +17,9 @@ async function setNames(isCacheStale: boolean): Promise<string[]> {
   await world.until(() => world.replicaSetCount() === 1, 'the controller to run')
   const status = { collisionCount: 1 }
   world.createDeployment({ ...deploymentOf('web'), ...(!isCacheStale && { status }) })
-  const run = () => void world.api.change(deployments, 'default', 'web', (web) => ({ ...web, status }))
+  const run = () => {
+    world.api.change(deployments, 'default', 'web', (web) => ({ ...web, status }))
+  }
   if (isCacheStale) world.loop.schedule({ delayUs: 50, label: 'collision', run })
   await world.until(() => world.replicaSetCount() > 1, 'a ReplicaSet')
   return world.api.all(replicaSets).map(({ metadata }) => metadata.name)

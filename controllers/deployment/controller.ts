@@ -118,9 +118,8 @@ async function perform(
       // Patch through the status subresource, so that the annotation does not increment the generation.
       const patch = { metadata: { uid, annotations: action.annotations } }
       const resource = context.client.resource(deployments, namespace)
-      return void (await ignoreNotFound(
-        resource.patch(name, patch, { type: 'strategic', subresource: 'status' }),
-      ))
+      await ignoreNotFound(resource.patch(name, patch, { type: 'strategic', subresource: 'status' }))
+      return undefined
     }
     default:
       return unreachable(action)

@@ -124,7 +124,8 @@ export function fenceposts(deployment: Deployment): Fenceposts {
 
 /** Compares templates, ignoring the pod-template-hash label. */
 export function isSameTemplate(a: PodTemplateSpec | undefined, b: PodTemplateSpec | undefined): boolean {
-  const [left, right] = [withoutHash(a), withoutHash(b)]
+  const left = withoutHash(a)
+  const right = withoutHash(b)
   return deepEqual(left, right) || deepEqual(withRoundedAmounts(left), withRoundedAmounts(right))
 }
 

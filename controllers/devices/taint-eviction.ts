@@ -6,6 +6,7 @@ import { claimNamesOf } from '../../lib/api/resource/pod-claims.ts'
 import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
 import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
 import type { DeviceRequestAllocationResult, DeviceTaint } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import type { CacheView } from '../framework/reads.ts'
 import { evictionMs, evictPod } from '../taint-eviction.ts'
@@ -38,10 +39,12 @@ async function reconcile(context: ControllerContext, pod: Pod): Promise<Reconcil
   const nowMs = context.nowMs()
   const slices = context.read(resourceSlices, optional)
   const times = claimNamesOf(pod)
-    .flatMap((name) => context.read(resourceClaims, optional).get(pod.metadata.namespace, name) ?? [])
+    .map((name) => context.read(resourceClaims, optional).get(pod.metadata.namespace, name))
+    .filter(isDefined)
     .filter(({ status }) => status?.reservedFor?.some(({ uid }) => uid === pod.metadata.uid))
     .flatMap(resultsOf)
-    .flatMap((result) => evictionMs(pod, taintsOf(slices, result), nowMs, result.tolerations ?? []) ?? [])
+    .map((result) => evictionMs(pod, taintsOf(slices, result), nowMs, result.tolerations ?? []))
+    .filter(isDefined)
   if (times.length === 0) return
   if (Math.min(...times) > nowMs) return { requeueAfterMs: Math.min(...times) - nowMs }
   const confirmed = context.confirm()
@@ -61,6 +64,8 @@ function taintsOf(
   const all = slices.byIndex(poolIndex, `${driver}/${pool}`)
   const generation = Math.max(...all.map(({ spec }) => spec.pool.generation))
   return all
-    .flatMap(({ spec }) => (spec.pool.generation === generation ? (spec.devices ?? []) : []))
-    .flatMap(({ name, taints = [] }) => (name === device ? taints : []))
+    .filter(({ spec }) => spec.pool.generation === generation)
+    .flatMap(({ spec }) => spec.devices ?? [])
+    .filter(({ name }) => name === device)
+    .flatMap(({ taints = [] }) => taints)
 }

@@ -6,6 +6,7 @@ import { labelSelectorFrom, matchesLabels } from '../../lib/api/meta/selector.ts
 import { podDisruptionBudgets } from '../../lib/api/policy/pod-disruption-budget.ts'
 import type { Pod, PodDisruptionBudget } from '../../lib/api/persisted.ts'
 import { keyOf } from '../../lib/client/index.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { ownerScale, watchWorkloads } from './owner-scale.ts'
@@ -64,7 +65,7 @@ async function scalesFor(
 ): Promise<ReadonlyMap<string, OwnerScale | undefined>> {
   const scales = new Map<string, OwnerScale | undefined>()
   if (!needsScale(budget)) return scales
-  for (const owner of pods.flatMap((pod) => controllerOf(pod) ?? []))
+  for (const owner of pods.map((pod) => controllerOf(pod)).filter(isDefined))
     if (!scales.has(owner.uid))
       scales.set(owner.uid, await ownerScale(context, owner, budget.metadata.namespace))
   return scales

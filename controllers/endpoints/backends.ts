@@ -7,6 +7,7 @@ import { isPodReady, isPodTerminal, isPodTerminating } from '../../lib/api/core/
 import { canonicalJson } from '../../lib/api/meta/json.ts'
 import type { Pod, Service } from '../../lib/api/persisted.ts'
 import type { ServicePort } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { compareTexts } from '../framework/adoption.ts'
 
 export interface BackendPort {
@@ -86,12 +87,14 @@ function backendOf(service: Service, pod: Pod, type: AddressType): Backend | und
 }
 
 function portsOf(service: Service, pod: Pod): readonly BackendPort[] {
-  return (service.spec?.ports ?? []).flatMap((servicePort) => {
-    const port = targetPort(servicePort, pod)
-    if (port === undefined) return []
-    const { name = '', protocol = 'TCP', appProtocol } = servicePort
-    return [{ name, port, protocol, ...(appProtocol === undefined ? {} : { appProtocol }) }]
-  })
+  return (service.spec?.ports ?? [])
+    .map((servicePort) => {
+      const port = targetPort(servicePort, pod)
+      if (port === undefined) return undefined
+      const { name = '', protocol = 'TCP', appProtocol } = servicePort
+      return { name, port, protocol, ...(appProtocol === undefined ? {} : { appProtocol }) }
+    })
+    .filter(isDefined)
 }
 
 /** Resolves a targetPort in this pod; undefined if no container has a port with that name. */

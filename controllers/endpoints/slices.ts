@@ -12,6 +12,7 @@ import { canonicalJson, deepEqual } from '../../lib/api/meta/json.ts'
 import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 import type { EndpointSlice, Unsaved } from '../../lib/api/persisted.ts'
 import type { Endpoint, ObjectMeta } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { byName } from '../framework/adoption.ts'
 import type { AddressType, BackendPort } from './backends.ts'
 
@@ -115,17 +116,19 @@ function distribute(
   const contents: Content[] = filled.filter(({ endpoints }) => endpoints.length > 0)
   while (rest.length > 0) contents.push({ slice: undefined, endpoints: rest.splice(0, endpointsPerSliceMax) })
   if (contents.length === 0) contents.push({ slice: slices[0], endpoints: [] })
-  return { kept: contents.flatMap(({ slice }) => (slice ? [slice] : [])), contents }
+  return { kept: contents.map(({ slice }) => (slice ? slice : undefined)).filter(isDefined), contents }
 }
 
 /** Removes a slice's endpoints from `wanted` and returns their current versions, in the slice's order. */
 function takeKnown(slice: EndpointSlice, wanted: Map<string, Endpoint>): Endpoint[] {
-  return (slice.endpoints ?? []).flatMap((known) => {
-    const key = keyOfEndpoint(known)
-    const endpoint = wanted.get(key)
-    wanted.delete(key)
-    return endpoint ? [endpoint] : []
-  })
+  return (slice.endpoints ?? [])
+    .map((known) => {
+      const key = keyOfEndpoint(known)
+      const endpoint = wanted.get(key)
+      wanted.delete(key)
+      return endpoint ? endpoint : undefined
+    })
+    .filter(isDefined)
 }
 
 /** The key includes the pod's name, because pods on the host's network share an address. */

@@ -22,7 +22,10 @@ export function nextTriggerTime(
     pods.map((pod) => [pod.metadata.name, podCondition(pod, 'Ready')?.lastTransitionTime ?? '']),
   )
   if (!before) return service.metadata.creationTimestamp
-  return [...seen.times].flatMap(([name, time]) => (time > (before.get(name) ?? '') ? [time] : [])).sort()[0]
+  return [...seen.times]
+    .filter(([name, time]) => time > (before.get(name) ?? ''))
+    .map(([, time]) => time)
+    .sort()[0]
 }
 
 export function withTriggerTime<T extends ApiObject>(object: T, time: string | undefined): T {

@@ -10,6 +10,7 @@
 import { parseQuantity, toMilli } from '../../lib/api/meta/quantity.ts'
 import type { Node, Service } from '../../lib/api/persisted.ts'
 import type { Endpoint } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { compareTexts } from '../framework/adoption.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 
@@ -77,7 +78,7 @@ function quotasOf(
   nodes: readonly Node[],
 ): ReadonlyMap<string, number> | undefined {
   const cpu = new Map<string, number>()
-  for (const { zone, milliCpu } of nodes.flatMap((node) => capacityOf(node) ?? [])) {
+  for (const { zone, milliCpu } of nodes.map((node) => capacityOf(node)).filter(isDefined)) {
     if (!zone || milliCpu === 0) return undefined
     cpu.set(zone, (cpu.get(zone) ?? 0) + milliCpu)
   }

@@ -15,7 +15,9 @@ function setUp(overrides = {}) {
   const { tasks } = term
   void term.lead({ ...soleTerm(tasks.signal), ...overrides })
   const fatalErrors: Error[] = []
-  const fatal = (error: Error) => void fatalErrors.push(error)
+  const fatal = (error: Error) => {
+    fatalErrors.push(error)
+  }
   const running = createContext({ ...platform, fatal }, { identity: 'c1', client, rootCa: 'ca' }, term)
   return { world, platform, tasks, running, fatalErrors }
 }
@@ -44,7 +46,9 @@ t.test('only a controller that calls outside waits while the term is not exclusi
   const ran: string[] = []
   for (const callsOutside of [false, true]) {
     const setup = running.setupOf({ name: 'ttl-controller', callsOutside })
-    const work = async () => void ran.push(`${callsOutside}`)
+    const work = async () => {
+      ran.push(`${callsOutside}`)
+    }
     setup.every('periodic', 1000, work)
     setup.reconcileKeys({ name: `keys ${callsOutside}`, sources: [], reconcile: work }).add('key')
   }

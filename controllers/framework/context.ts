@@ -15,6 +15,7 @@ import {
 } from '../../lib/client/index.ts'
 import { assert } from '../../lib/platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { StallRecord } from '../../lib/platform/timeouts/liveness.ts'
 import { accountOf } from '../accounts.ts'
 import { readClient } from './clients.ts'
@@ -127,7 +128,7 @@ export function createContext(
     hasStarted: () => hasStarted,
     stalls: (degree) => (informers.stall() ? stallsOf(informers, registrations, degree) : new Map()),
     waits: () =>
-      registrations.flatMap(({ waits }) => [...waits.values()].flatMap(({ reason }) => reason ?? [])),
+      registrations.flatMap(({ waits }) => [...waits.values()].map(({ reason }) => reason).filter(isDefined)),
   }
 }
 
@@ -193,8 +194,9 @@ function setupFor(registration: Registration, cacheOf: CacheOf, loops: LoopOptio
       registration.starters.push(() => new QueueWorkers(loops, queue, reconciler).start())
       return queue
     },
-    every: (name, periodMs, task) =>
-      void registration.starters.push(() => runPeriodically(loops, { name, periodMs }, task)),
+    every: (name, periodMs, task) => {
+      registration.starters.push(() => runPeriodically(loops, { name, periodMs }, task))
+    },
   }
   return setup
 }

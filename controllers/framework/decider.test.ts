@@ -32,7 +32,12 @@ async function setUp(...starts: ((setup: ControllerSetup) => unknown)[]) {
   }
   const client = clientOf({ ...backend, watch }, () => ({ author: 'user', process: 'c1' }), emptyClient)
   const fatalErrors: string[] = []
-  const platform = { ...world.store.platform, fatal: (error: Error) => void fatalErrors.push(error.message) }
+  const platform = {
+    ...world.store.platform,
+    fatal: (error: Error) => {
+      fatalErrors.push(error.message)
+    },
+  }
   const term = new NextTerm(platform, client)
   void term.lead(soleTerm(term.tasks.signal))
   const running = createContext(platform, { identity: 'c1', client, rootCa: 'ca' }, term)
@@ -75,7 +80,8 @@ async function changeDuringBarrier(meanwhile: (api: TestWorld['api']) => void) {
     setup.reconcileEach(nodes, {
       name: 'nodes',
       reconcile: async (context) => {
-        const [maps, stored] = [context.read(configMaps), context.read(secrets).list()]
+        const maps = context.read(configMaps)
+        const stored = context.read(secrets).list()
         if (!context.confirm()) return
         const found = [
           maps.get('default', 'a') ?? [],
@@ -117,7 +123,8 @@ for (const isListed of [false, true])
         api.remove(configMaps, 'default', 'a')
         if (isListed) api.compact()
       })
-      const [before, after] = ['a,a,,', ',b,b,x']
+      const before = 'a,a,,'
+      const after = ',b,b,x'
       t.same([...new Set(seen)], isListed ? [after] : [before, after])
     },
   )

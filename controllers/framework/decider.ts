@@ -59,7 +59,12 @@ export class Decider {
   /** The simulation tells decisions apart by `signal`, so no other decider may have the same one. */
   constructor({ environment, api, cacheOf }: DeciderOptions, signal: AbortSignal) {
     this.#signal = signal
-    const hooks = { signal, beforeCreate: () => void (this.#hasCreated = true) }
+    const hooks = {
+      signal,
+      beforeCreate: () => {
+        this.#hasCreated = true
+      },
+    }
     this.#context = {
       ...environment,
       ...reversibleWrites(api, hooks),

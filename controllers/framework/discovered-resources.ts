@@ -7,6 +7,7 @@ import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { isArray, isObject, valueAt } from '../../lib/api/meta/json.ts'
 import type { APIService } from '../../lib/api/types.ts'
 import { type ApiObject, keyOf, listAll } from '../../lib/client/index.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { ignoreNotFound } from './errors.ts'
 import type { ReadClient } from './clients.ts'
 
@@ -68,7 +69,8 @@ export async function discoverStoredResources(
     })
   }
   const omitted = services
-    .flatMap(({ spec }) => (spec?.service ? `${spec.group}/${spec.version}` : []))
+    .map(({ spec }) => (spec?.service ? `${spec.group}/${spec.version}` : undefined))
+    .filter(isDefined)
     .filter((api) => !discovered.versions.has(api))
   const unknown = [...new Set([...discovered.unknown, ...omitted])].filter((api) => !metricsApi.test(api))
   return { resources, versions: apis, unknown }

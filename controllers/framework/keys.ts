@@ -15,17 +15,19 @@ export function keySource<T extends ApiObject>(
   const keysOf = (object: T): readonly string[] => (when(object) ? (keys?.(object) ?? [keyOf(object)]) : [])
   if (keys) cache.addIndex(index, keysOf)
   return {
-    onChange: (enqueue) =>
-      void cache.onChange({
+    onChange: (enqueue) => {
+      cache.onChange({
         add: (object) => keysOf(object).forEach(enqueue),
         update: (before, after) => {
-          const [left, entered] = [keysOf(before), keysOf(after)]
+          const left = keysOf(before)
+          const entered = keysOf(after)
           if (only && deepEqual([left, only(before)], [entered, only(after)])) return
           for (const key of entered) enqueue(key)
           for (const key of left) if (!entered.includes(key)) enqueue(key)
         },
         delete: (object) => keysOf(object).forEach(enqueue),
-      }),
+      })
+    },
     find: (key) => {
       if (keys) return cache.byIndex(index, key).length > 0 ? key : undefined
       const { namespace, name } = splitKey(key)

@@ -165,18 +165,19 @@ function wakeIn<T>(
   only: Reader | undefined,
 ): void {
   if (reads.size === 0) return
-  const [left, entered] = [before ? namesOf(before) : [], after ? namesOf(after) : []]
+  const left = before ? namesOf(before) : []
+  const entered = after ? namesOf(after) : []
   for (const name of new Set([...left, ...entered])) {
-    const [was, is] = [left.includes(name) ? before : undefined, entered.includes(name) ? after : undefined]
+    const was = left.includes(name) ? before : undefined
+    const is = entered.includes(name) ? after : undefined
     for (const read of reads.get(name) ?? [])
       if ((!only || read.reader === only) && isConcerned(read, was, is)) read.reader.wake()
   }
 }
 
 function isConcerned<T>({ where, part }: Read<T>, before: T | undefined, after: T | undefined): boolean {
-  const [was, is] = [before, after].map((object) =>
-    object && (!where || where(object)) ? object : undefined,
-  )
+  const was = before && (!where || where(before)) ? before : undefined
+  const is = after && (!where || where(after)) ? after : undefined
   if (!was && !is) return false
   return !part || !deepEqual(was && part(was), is && part(is))
 }

@@ -7,6 +7,7 @@ import type { Resource } from '../../lib/api/kind.ts'
 import { isArray, valueAt } from '../../lib/api/meta/json.ts'
 import { parseApiVersion } from '../../lib/api/meta/owner.ts'
 import { isNotFound } from '../../lib/api/meta/status.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ReadClient } from './clients.ts'
 
 /** Undefined when the server has no such kind. @throws ApiError, NetworkError */
@@ -38,11 +39,14 @@ async function discover(
   { group, version }: { readonly group: string; readonly version: string },
 ): Promise<readonly Resource[]> {
   const found = valueAt(await readIfThere(client, `/apis/${group}/${version}`), ['resources'])
-  return (isArray(found) ? found : []).flatMap((each) => {
-    const [resource, kind] = [valueAt(each, ['name']), valueAt(each, ['kind'])]
-    if (typeof resource !== 'string' || typeof kind !== 'string' || resource.includes('/')) return []
-    return [{ group, version, kind, resource, namespaced: valueAt(each, ['namespaced']) === true }]
-  })
+  return (isArray(found) ? found : [])
+    .map((each) => {
+      const resource = valueAt(each, ['name'])
+      const kind = valueAt(each, ['kind'])
+      if (typeof resource !== 'string' || typeof kind !== 'string' || resource.includes('/')) return undefined
+      return { group, version, kind, resource, namespaced: valueAt(each, ['namespaced']) === true }
+    })
+    .filter(isDefined)
 }
 
 async function readIfThere(client: ReadClient, path: string): Promise<unknown> {

@@ -88,7 +88,8 @@ export async function syncHistory<O extends Unsaved<DaemonSet | StatefulSet>>(
   if (!client) return undefined
   if (holder) {
     const status = { ...emptyStatus, ...owner.status, collisionCount: (collisionCount ?? 0) + 1 }
-    return void (await client.resource(resource, namespace).updateStatus({ ...owner, status }))
+    await client.resource(resource, namespace).updateStatus({ ...owner, status })
+    return undefined
   }
   const revisions = client.resource(controllerRevisions, namespace)
   return { known, latest: await revisions[plan.type === 'create' ? 'create' : 'update'](plan.revision) }

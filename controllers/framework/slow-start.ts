@@ -9,7 +9,7 @@ export const concurrencyMax = 32
 
 /** Stops after the first batch with a failure, and returns its errors. */
 export async function slowStart<T>(items: readonly T[], call: Call<T>): Promise<readonly unknown[]> {
-  for (let [start, size] = [0, 1]; start < items.length; size = Math.min(size * 2, concurrencyMax)) {
+  for (let start = 0, size = 1; start < items.length; size = Math.min(size * 2, concurrencyMax)) {
     const errors = await together(items.slice(start, start + size), call)
     if (errors.length > 0) return errors
     start += size
@@ -29,5 +29,5 @@ type Call<T> = (item: T) => Promise<unknown>
 
 async function together<T>(items: readonly T[], call: Call<T>): Promise<readonly unknown[]> {
   const results = await Promise.allSettled(items.map((item) => call(item)))
-  return results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []))
+  return results.filter((result) => result.status === 'rejected').map((result) => result.reason as unknown)
 }

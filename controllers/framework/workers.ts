@@ -100,7 +100,10 @@ export class QueueWorkers {
   #noteWait(key: string, wait: string | undefined): void {
     const { waits, environment } = this.#options
     const id = `${this.#reconciler.name} ${key}`
-    if (wait === undefined) return void waits.delete(id)
+    if (wait === undefined) {
+      waits.delete(id)
+      return
+    }
     const record = waits.get(id) ?? new StallRecord(environment.platform.clock)
     record.failed(wait)
     waits.set(id, record)

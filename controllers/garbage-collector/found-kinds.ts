@@ -13,6 +13,7 @@ import { parseApiVersion } from '../../lib/api/meta/owner.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import { type ApiObject, coalesceReads, type ReflectorTarget, runReflector } from '../../lib/client/index.ts'
 import { withAnySignal } from '../../lib/platform/async/signals.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ControllerContext, ControllerEnvironment } from '../framework/controller.ts'
 import { discoverStoredResources, type Registrations } from '../framework/discovered-resources.ts'
 import { nothing } from '../framework/reads.ts'
@@ -90,9 +91,10 @@ export class FoundKinds {
 
   /** The kinds that are being watched, and have been listed. */
   listed(): readonly Resource[] {
-    return [...this.#watches.keys()].flatMap((name) =>
-      this.#unsynced.has(name) ? [] : (this.#known.get(name) ?? []),
-    )
+    return [...this.#watches.keys()]
+      .filter((name) => !this.#unsynced.has(name))
+      .map((name) => this.#known.get(name))
+      .filter(isDefined)
   }
 
   get areAllListed(): boolean {

@@ -11,6 +11,7 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { Identified } from '../../lib/api/persisted.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 
 export const foregroundFinalizer = 'foregroundDeletion'
 export const orphanFinalizer = 'orphan'
@@ -67,9 +68,9 @@ export class OwnerGraph {
 
   /** A node's known dependents, in insertion order. */
   dependentsOf(uid: string): readonly GraphNode[] {
-    return [...(this.#nodes.get(uid)?.dependents ?? [])].flatMap(
-      (dependent) => this.#nodes.get(dependent) ?? [],
-    )
+    return [...(this.#nodes.get(uid)?.dependents ?? [])]
+      .map((dependent) => this.#nodes.get(dependent))
+      .filter(isDefined)
   }
 
   /** Adds or updates an object. */
@@ -121,11 +122,15 @@ export class OwnerGraph {
 
   /** The identity that each dependent's reference gives the owner. */
   #claimsOn({ identity, dependents }: MutableNode): readonly { dependent: string; claimed: Identity }[] {
-    return [...dependents].flatMap((dependent) => {
-      const node = this.#nodes.get(dependent)
-      const reference = node?.owners.find(({ uid }) => uid === identity.uid)
-      return reference ? [{ dependent, claimed: ownerIdentity(reference, node?.identity.namespace) }] : []
-    })
+    return [...dependents]
+      .map((dependent) => {
+        const node = this.#nodes.get(dependent)
+        const reference = node?.owners.find(({ uid }) => uid === identity.uid)
+        return reference
+          ? { dependent, claimed: ownerIdentity(reference, node?.identity.namespace) }
+          : undefined
+      })
+      .filter(isDefined)
   }
 
   #insert(identity: Identity): MutableNode {
@@ -181,7 +186,7 @@ export class OwnerGraph {
   }
 
   #waitingOwners(node: MutableNode): readonly string[] {
-    return node.owners.flatMap(({ uid }) => (this.#nodes.get(uid)?.isWaiting ? [uid] : []))
+    return node.owners.filter(({ uid }) => this.#nodes.get(uid)?.isWaiting).map(({ uid }) => uid)
   }
 }
 

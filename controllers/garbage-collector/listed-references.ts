@@ -48,7 +48,8 @@ export function referenceLister(
         for (const { metadata } of items)
           references.push(...(metadata.ownerReferences ?? []).filter(({ uid }) => uid !== metadata.uid))
       } catch (error) {
-        const [name, nowMs] = [nameOf(kind), clock.monotonicMs()]
+        const name = nameOf(kind)
+        const nowMs = clock.monotonicMs()
         const firstMs = earlier?.get(name) ?? nowMs
         sinceMs.set(name, firstMs)
         if (nowMs - firstMs < syncMsMax)

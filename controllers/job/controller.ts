@@ -9,6 +9,7 @@ import { controllerOf } from '../../lib/api/meta/owner.ts'
 import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
 import type { Job, Pod } from '../../lib/api/persisted.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { addOwnerIndexes, adoptAndRelease } from '../framework/adoption.ts'
 import type {
   ConfirmedContext,
@@ -93,9 +94,9 @@ async function execute(context: ConfirmedContext, job: Job, plan: JobPlan): Prom
   }
   const refusal = await refusalOf(writeStatus(context, job, plan).then(() => releaseAll(plan.release)))
   await releaseAll(plan.discard)
-  const gone = [...plan.discard, ...plan.end].flatMap((pod) =>
-    released.has(pod) ? (released.get(pod) ?? []) : pod,
-  )
+  const gone = [...plan.discard, ...plan.end]
+    .map((pod) => (released.has(pod) ? released.get(pod) : pod))
+    .filter(isDefined)
   const owner = { owner: job, component }
   const deleteError = await deletePods(context, owner, gone)
   const pods = plan.create.map(({ index, annotations }) => newJobPod(job, index, annotations))

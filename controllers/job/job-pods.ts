@@ -59,7 +59,7 @@ export function finishedMs(pod: Pod): number {
     ...(status?.initContainerStatuses ?? []).filter(({ name }) => sidecars.includes(name)),
   ]
   const ends = containers.map(({ state }) => parseTime(state?.terminated?.finishedAt))
-  const known = ends.flatMap((ms) => (ms === undefined ? [] : [ms]))
+  const known = ends.filter((ms) => ms !== undefined)
   if (known.length > 0 && known.length === ends.length) return Math.max(...known)
   const ready = podCondition(pod, 'Ready')
   const unreadyMs = ready?.status === 'False' ? parseTime(ready.lastTransitionTime) : undefined

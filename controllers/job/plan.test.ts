@@ -5,6 +5,7 @@ import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import type { Job, Pod } from '../../lib/api/persisted.ts'
 import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { JobSpec } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 import { newJobPod, trackingFinalizer } from './job-pods.ts'
@@ -259,16 +260,16 @@ function runModel(options: { job: Job; outcomes: readonly boolean[]; stale: read
     job = { ...job, status: decision.status }
     const release = new Set([...decision.release, ...decision.discard].map(({ metadata }) => metadata.name))
     const end = new Set([...decision.end, ...decision.discard].map(({ metadata }) => metadata.name))
-    pods = pods.flatMap((pod) => {
-      const finalizers = release.has(pod.metadata.name) ? [] : pod.metadata.finalizers
-      if (end.has(pod.metadata.name) && finalizers?.length === 0) return []
-      const metadata = { ...pod.metadata, finalizers }
-      return [
-        end.has(pod.metadata.name)
+    pods = pods
+      .map((pod) => {
+        const finalizers = release.has(pod.metadata.name) ? [] : pod.metadata.finalizers
+        if (end.has(pod.metadata.name) && finalizers?.length === 0) return undefined
+        const metadata = { ...pod.metadata, finalizers }
+        return end.has(pod.metadata.name)
           ? { ...pod, metadata: { ...metadata, deletionTimestamp: '2026-01-01T00:00:00Z' } }
-          : { ...pod, metadata },
-      ]
-    })
+          : { ...pod, metadata }
+      })
+      .filter(isDefined)
     for (const { index, annotations: own } of decision.create) {
       created += 1
       const annotations: Record<string, string> =

@@ -12,6 +12,7 @@ import { findCondition } from '../../lib/api/meta/conditions.ts'
 import { isSameTaint } from '../../lib/api/core/taints.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import type { Lease, NodeCondition, Taint } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 
@@ -169,8 +170,12 @@ export function zoneOf(node: Node): string {
 
 /** The deprecated `beta.` labels to set, because they differ from the node's OS and architecture labels. */
 export function staleBetaLabels({ metadata: { labels = {} } }: Node): readonly (readonly [string, string])[] {
-  return ['kubernetes.io/os', 'kubernetes.io/arch'].flatMap((key) => {
-    const value = labels[key]
-    return value === undefined || value === labels[`beta.${key}`] ? [] : [[`beta.${key}`, value] as const]
-  })
+  return ['kubernetes.io/os', 'kubernetes.io/arch']
+    .map((key) => {
+      const value = labels[key]
+      return value === undefined || value === labels[`beta.${key}`]
+        ? undefined
+        : ([`beta.${key}`, value] as const)
+    })
+    .filter(isDefined)
 }

@@ -11,6 +11,7 @@ import { parseTime } from '../../lib/api/meta/time.ts'
 import { serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
 import type { Service, ServiceCIDR } from '../../lib/api/persisted.ts'
 import type { Condition } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { publishAddresses } from './ip-addresses.ts'
@@ -21,12 +22,14 @@ const deletionGraceMs = 10_000
 
 /** Whether a Service has an IP in `range` that no remaining range covers. Pure. */
 function isNeeded(range: ServiceCIDR, ranges: readonly ServiceCIDR[], all: readonly Service[]): boolean {
-  const blocksOf = ({ spec }: ServiceCIDR) => (spec?.cidrs ?? []).flatMap((cidr) => parseIpBlock(cidr) ?? [])
+  const blocksOf = ({ spec }: ServiceCIDR) =>
+    (spec?.cidrs ?? []).map((cidr) => parseIpBlock(cidr)).filter(isDefined)
   const own = blocksOf(range)
   const remaining = ranges.filter(({ metadata }) => !metadata.deletionTimestamp).flatMap(blocksOf)
   return all
     .flatMap(({ spec }) => spec?.clusterIPs ?? [])
-    .flatMap((text) => parseIpAddress(text) ?? [])
+    .map((text) => parseIpAddress(text))
+    .filter(isDefined)
     .some(
       (address) =>
         own.some((block) => isInBlock(block, address)) &&

@@ -14,6 +14,7 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import type { Named, Persisted, Pod, StatefulSet } from '../../lib/api/persisted.ts'
 import type { OwnerReference, PersistentVolumeClaim } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ConfirmedContext, ControllerContext, ControllerSetup } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import type { CacheView } from '../framework/reads.ts'
@@ -95,16 +96,18 @@ export function planClaimOwners(
   for (const pod of owned)
     for (const claim of claimsOf(claims, set, pod))
       wanted.set(claim, { owners: claimOwners(set, pod, claim), pod })
-  return [...wanted].flatMap(([claim, { owners, pod }]) => {
-    // A set that is being deleted may be orphaning its PVCs, and must not take them back.
-    const isAllowed = (owner: OwnerReference): boolean =>
-      deletionTimestamp === undefined || ownersOf(claim).some((known) => known.uid === owner.uid)
-    const ownerReferences = owners.filter(isAllowed)
-    if (claim.metadata.deletionTimestamp !== undefined || deepEqual(ownerReferences, ownersOf(claim)))
-      return []
-    const runningPod = pod && isRunning(set, pod) ? pod.metadata.name : undefined
-    return [{ claim: { ...claim, metadata: { ...claim.metadata, ownerReferences } }, runningPod }]
-  })
+  return [...wanted]
+    .map(([claim, { owners, pod }]) => {
+      // A set that is being deleted may be orphaning its PVCs, and must not take them back.
+      const isAllowed = (owner: OwnerReference): boolean =>
+        deletionTimestamp === undefined || ownersOf(claim).some((known) => known.uid === owner.uid)
+      const ownerReferences = owners.filter(isAllowed)
+      if (claim.metadata.deletionTimestamp !== undefined || deepEqual(ownerReferences, ownersOf(claim)))
+        return undefined
+      const runningPod = pod && isRunning(set, pod) ? pod.metadata.name : undefined
+      return { claim: { ...claim, metadata: { ...claim.metadata, ownerReferences } }, runningPod }
+    })
+    .filter(isDefined)
 }
 
 /** Must precede the deletion of pods. @throws ApiError, NetworkError */
@@ -131,10 +134,8 @@ function isRunning(set: StatefulSet, pod: Pod): boolean {
 /** The PVCs of a pod that exist and are not being deleted. */
 function claimsOf(claims: Claims, set: StatefulSet, pod: Pod): readonly StoredClaim[] {
   return (set.spec?.volumeClaimTemplates ?? [])
-    .flatMap(
-      (template) =>
-        claims.get(set.metadata.namespace, claimName(template, set, ordinalOf(set, pod) ?? 0)) ?? [],
-    )
+    .map((template) => claims.get(set.metadata.namespace, claimName(template, set, ordinalOf(set, pod) ?? 0)))
+    .filter(isDefined)
     .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
 }
 

@@ -107,11 +107,14 @@ async function execute(context: ConfirmedContext, set: StatefulSet, plan: Statef
   const remove = (pod: Pod) =>
     reported(context, { set, verb: 'Delete', pod: pod.metadata.name }, () => context.delete(podResource, pod))
   const byOrdinal = (pods: readonly Pod[]) => new Map(pods.map((pod) => [ordinalOf(set, pod), pod]))
-  const [toDelete, toRepair] = [byOrdinal(plan.delete), byOrdinal(plan.repair)]
+  const toDelete = byOrdinal(plan.delete)
+  const toRepair = byOrdinal(plan.repair)
   const toCreate = new Map(plan.create.map(({ ordinal, revision }) => [ordinal, revision]))
   const ordinals = Array.from({ length: wantedReplicas(set) }, (_, index) => firstOrdinal(set) + index)
   const [error] = await slowStart(ordinals, async (ordinal) => {
-    const [revision, outgoing, kept] = [toCreate.get(ordinal), toDelete.get(ordinal), toRepair.get(ordinal)]
+    const revision = toCreate.get(ordinal)
+    const outgoing = toDelete.get(ordinal)
+    const kept = toRepair.get(ordinal)
     const pod = podName(set, ordinal)
     if (revision) {
       if (hasStaleClaim(context, set, ordinal)) return

@@ -9,6 +9,7 @@ import { managedAttachAnnotation, uniqueVolumeName } from '../../lib/api/storage
 import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import type { Node, PersistentVolume, VolumeAttachment } from '../../lib/api/persisted.ts'
 import type { AttachedVolume } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 
@@ -21,7 +22,8 @@ export function attachedVolumes(
 ): readonly AttachedVolume[] {
   return attachments
     .filter(({ status }) => status?.attached === true)
-    .flatMap(({ spec }) => volumeOf(spec.source.persistentVolumeName ?? '')?.spec?.csi ?? [])
+    .map(({ spec }) => volumeOf(spec.source.persistentVolumeName ?? '')?.spec?.csi)
+    .filter(isDefined)
     .map((csi) => ({ name: uniqueVolumeName(csi), devicePath: '' }))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }

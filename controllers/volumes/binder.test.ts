@@ -5,6 +5,7 @@ import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import { selectedNodeAnnotation, withAnnotation } from '../../lib/api/core/volume-binding.ts'
 import { localPathDriver } from '../../lib/api/storage/csi-calls.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { claimOf, defaultClassOf, volumeOf } from './objects.fixture.ts'
 
@@ -88,7 +89,7 @@ t.test('a PVC is provisioned on the selected node, and its directory is deleted 
   const calls: unknown[] = []
   world.api.intercept = ({ target, body }) => {
     if (target.subresource !== 'storage') return undefined
-    calls.push({ node: target.name, ...Object(body) })
+    calls.push({ node: target.name, ...propertiesOf(body) })
     return { type: 'respond', body: { volume: { volumeId: '/volumes/x' } } }
   }
   const local = { provisioner: localPathDriver, volumeBindingMode: 'WaitForFirstConsumer' }

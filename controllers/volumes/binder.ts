@@ -69,7 +69,8 @@ function planFor(
   claim: PersistentVolumeClaim,
   waitingPods: readonly Pod[],
 ): ClaimPlan {
-  const [volumes, classes] = [context.read(persistentVolumes), context.read(storageClasses)]
+  const volumes = context.read(persistentVolumes)
+  const classes = context.read(storageClasses)
   const className = claimClassOf(claim)
   const volumeName = claim.spec?.volumeName
   return planClaim({
@@ -102,13 +103,12 @@ async function reconcileClaim(
       return bind(context, { claim, volume: plan.volume })
     case 'take-class': {
       const next = { ...claim, spec: { ...claim.spec, storageClassName: plan.name } }
-      return void (await context
-        .confirm()
-        ?.client.resource(persistentVolumeClaims, claim.metadata.namespace)
-        .update(next))
+      await context.confirm()?.client.resource(persistentVolumeClaims, claim.metadata.namespace).update(next)
+      return undefined
     }
     case 'provision':
-      return void (await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Pending')))
+      await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Pending'))
+      return undefined
     case 'pend':
       if (await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Pending')))
         report(context, claim, plan.event)
@@ -137,14 +137,16 @@ async function reconcileVolume(context: ControllerContext, volume: PersistentVol
   const plan = planVolume({ volume, claim })
   switch (plan.type) {
     case 'phase':
-      return void (await setVolumePhase(context, volume, { phase: plan.phase }))
+      await setVolumePhase(context, volume, { phase: plan.phase })
+      return
     case 'sync-claim':
       return
     case 'mismatch':
       return claim && reportMismatch(context, volume, claim)
     case 'unbind': {
       const free = await context.confirm()?.client.resource(persistentVolumes).update(unboundVolume(volume))
-      return free && void (await setVolumePhase(context, free, { phase: 'Available' }))
+      if (free) await setVolumePhase(context, free, { phase: 'Available' })
+      return
     }
     case 'reclaim':
       return reclaim(context, volume)
@@ -168,8 +170,10 @@ function reportMismatch(
 /** Applies the reclaim policy of a released PV. After a failed attempt, the phase stays Failed. */
 async function reclaim(context: ControllerContext, volume: PersistentVolume): Promise<void> {
   // The new phase queues the PV again.
-  if (volume.status?.phase !== 'Released' && volume.status?.phase !== 'Failed')
-    return void (await setVolumePhase(context, volume, { phase: 'Released' }))
+  if (volume.status?.phase !== 'Released' && volume.status?.phase !== 'Failed') {
+    await setVolumePhase(context, volume, { phase: 'Released' })
+    return
+  }
   const fail = async (reason: string, message: string): Promise<void> => {
     if (await setVolumePhase(context, volume, { phase: 'Failed', message }))
       context.recorder(component).event(volume, 'Warning', reason, message)

@@ -48,7 +48,8 @@ t.test('capacity is published per zone, refreshed, and deleted with its StorageC
   let freeInA = 5 * gibibyte
   world.api.intercept = ({ target, body }) => {
     if (target.subresource !== 'storage') return undefined
-    const { zone } = Object(body).request.accessibleTopology.segments
+    const { zone } = (body as { request: { accessibleTopology: { segments: { zone: string } } } }).request
+      .accessibleTopology.segments
     // proto3 omits zero values.
     return { type: 'respond', body: zone === 'a' ? { availableCapacity: freeInA } : {} }
   }

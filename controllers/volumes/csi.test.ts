@@ -15,6 +15,7 @@ import type { VolumeAttachment } from '../../lib/api/persisted.ts'
 import { volumeAttributesClasses } from '../../lib/api/storage/volume-attributes-class.ts'
 import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { defined } from '../../lib/platform/assert.ts'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
 import { planAttachments } from './attachment-plan.ts'
@@ -110,7 +111,7 @@ function serveDriver(world: ClusterWorld): string[] {
   world.api.intercept = ({ target, body }) => {
     if (target.subresource !== 'storage') return undefined
     if (target.name !== 'n2') return { type: 'refuse', error: notFound(csiDrivers, driver) }
-    const { method } = Object(body)
+    const method = String(propertiesOf(body).method)
     calls.push(method)
     const responses: Readonly<Record<string, unknown>> = {
       CreateVolume: { volume: { volumeId: 'disk-1', volumeContext: { size: 'big' } } },
@@ -445,7 +446,7 @@ t.test('an attachment that fails with a new error each time is retried with back
   const serve = defined(api.intercept, 'the driver')
   let calls = 0
   api.intercept = (request) => {
-    if (Object(request.body).method !== 'ControllerPublishVolume') return serve(request)
+    if (propertiesOf(request.body).method !== 'ControllerPublishVolume') return serve(request)
     calls += 1
     return { type: 'refuse', error: internalError(`request ${calls} failed`) }
   }

@@ -11,6 +11,7 @@ import { type CsiCall, type CsiCalls, type CsiMethod, storagePath } from '../../
 import { csiNodes } from '../../lib/api/storage/csi-node.ts'
 import type { Node, PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../lib/api/persisted.ts'
 import type { PersistentVolumeSpec } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import type { ConfirmedContext, ControllerContext, ControllerSetup } from '../framework/controller.ts'
 
@@ -104,9 +105,9 @@ export function watchDrivers(setup: ControllerSetup): void {
   setup
     .watch(pods)
     .addIndex(sidecarIndex, ({ spec }) =>
-      (spec?.containers ?? []).flatMap(
-        ({ image = '' }) => /(csi-(?:provisioner|attacher|resizer))(?:[:@]|$)/.exec(image)?.[1] ?? [],
-      ),
+      (spec?.containers ?? [])
+        .map(({ image = '' }) => /(csi-(?:provisioner|attacher|resizer))(?:[:@]|$)/.exec(image)?.[1])
+        .filter(isDefined),
     )
 }
 

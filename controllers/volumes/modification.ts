@@ -32,7 +32,10 @@ export async function modifyVolume(
   const write = (fields: PersistentVolumeClaim['status']) =>
     setClaimStatus(context, claim, withFields(claim.status ?? {}, fields ?? {}))
   const { csi } = volume.spec
-  if (!target) return void (await write({ modifyVolumeStatus: undefined }))
+  if (!target) {
+    await write({ modifyVolumeStatus: undefined })
+    return
+  }
   if (!csi) return recorder.event(claim, 'Warning', 'VolumeModifyFailed', 'only CSI volumes have attributes')
   try {
     const request = {

@@ -16,6 +16,7 @@
  * A run can have all three violations. `withinRun` adds those of a model.
  */
 import { hasHarm } from '../../lib/faults/fault.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { counted, listed } from '../../lib/trace/wording.ts'
 import { type History, isOk, mayWrite, type OkOperation } from '../history/history.ts'
 import type { ApplicationRecord } from './application-record.ts'
@@ -63,7 +64,8 @@ function impossibleAcknowledgements(facts: Facts, loss: Violation): string | und
   if (facts.driver !== 'test' || !facts.hasRealPods) return undefined
   const stops = facts.faults.filter(({ kind }) => hasHarm(kind, 'freeze', 'power-loss'))
   const { length } = loss.operations
-    .flatMap((id) => facts.operations[id] ?? [])
+    .map((id) => facts.operations[id])
+    .filter(isDefined)
     .filter(({ callMs, returnMs }) => {
       const stopped = stops
         .filter(({ startMs }) => startMs + timingErrorMs < callMs)

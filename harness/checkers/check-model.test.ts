@@ -1,5 +1,6 @@
 import t from 'tap'
 import { trusted } from '../../lib/api/meta/json.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import type { ModelOperation } from '../history/model-operation.ts'
 import { exactText } from '../history/values.ts'
@@ -118,7 +119,11 @@ t.test("a wrong order from a model's own procedure is an error, not a verdict", 
   ] as const
   for (const [ids, message] of cases)
     t.throws(
-      () => check(overtaking, { ...queue, decide: (all) => ({ order: ids.flatMap((id) => all[id] ?? []) }) }),
+      () =>
+        check(overtaking, {
+          ...queue,
+          decide: (all) => ({ order: ids.map((id) => all[id]).filter(isDefined) }),
+        }),
       message,
     )
 })

@@ -4,6 +4,7 @@
  * a conflict.
  */
 import { AssertionFailed, assert, defined, messageOf } from '../../lib/platform/assert.ts'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import {
   type Exchange,
   invalidOperation,
@@ -113,7 +114,7 @@ export function verdictOfModel(found: ShownVerdict, history: History): Verdict {
 }
 
 export function isFromCatalog(model: AnyModel): model is CatalogModel<unknown, unknown, unknown> {
-  return 'inputFields' in Object(model)
+  return 'inputFields' in propertiesOf(model)
 }
 
 /** Whether the model understands the operation. */
@@ -149,7 +150,7 @@ function problemOfValues(
   exchange: Exchange,
   inputFields: Readonly<Record<string, readonly string[]>>,
 ): string | undefined {
-  const input: Readonly<Record<string, unknown>> = Object(exchange.input)
+  const input: Readonly<Record<string, unknown>> = propertiesOf(exchange.input)
   const { type } = input
   const fields = typeof type === 'string' && Object.hasOwn(inputFields, type) && inputFields[type]
   if (!fields) return `needs an input with one of the types ${Object.keys(inputFields).join(', ')}`

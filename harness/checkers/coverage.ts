@@ -1,5 +1,6 @@
 /** What a run of an application has tested: who succeeded when, and what its faults could not reveal. */
 import { hasHarm } from '../../lib/faults/fault.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Span } from '../../lib/trace/trace.ts'
 import { byName, duration, listed, patternOf } from '../../lib/trace/wording.ts'
 import type { ApplicationRecord, Attempt, InjectedFault } from './application-record.ts'
@@ -105,7 +106,9 @@ export function stoppedWrites({ attempts, faults, silenceMsMax }: ApplicationRec
 
 /** The most failures between two successes. A client that tries each replica in turn always has some. */
 function usualFailures(attempts: readonly Attempt[]): number {
-  const successes = attempts.flatMap((attempt, index) => (isAcknowledged(attempt) ? index : []))
+  const successes = attempts
+    .map((attempt, index) => (isAcknowledged(attempt) ? index : undefined))
+    .filter(isDefined)
   return successes.reduce((most, index, at) => Math.max(most, index - (successes[at - 1] ?? index) - 1), 0)
 }
 
@@ -127,7 +130,7 @@ function isAcknowledged({ outcome }: Attempt): boolean {
 /** Errors that differ only in a value or a port count as one. */
 function commonestErrorOf(attempts: readonly Attempt[]): ClientCoverage['commonestError'] {
   const errors = new Map<string, { readonly message: string; readonly count: number }>()
-  for (const message of attempts.flatMap(({ error }) => error ?? []))
+  for (const message of attempts.map(({ error }) => error).filter(isDefined))
     errors.set(patternOf(message), { message, count: (errors.get(patternOf(message))?.count ?? 0) + 1 })
   return [...errors.values()].sort((a, b) => b.count - a.count)[0]
 }
@@ -135,14 +138,18 @@ function commonestErrorOf(attempts: readonly Attempt[]): ClientCoverage['commone
 /** An outage begins with the first call after a success, so a pause of the clients is none. */
 function longestOutageOf(attempts: readonly Attempt[]): Span {
   const writes = attempts.filter(({ isWrite }) => isWrite).sort((a, b) => a.returnMs - b.returnMs)
-  let [successMs, startMs] = [-Infinity, Infinity]
+  let successMs = -Infinity
+  let startMs = Infinity
   let longest = { startMs: 0, endMs: 0 }
   for (const write of writes) {
     if (write.callMs > successMs || isAcknowledged(write))
       startMs = Math.min(startMs, Math.max(write.callMs, successMs))
     if (write.returnMs - startMs > longest.endMs - longest.startMs)
       longest = { startMs, endMs: write.returnMs }
-    if (isAcknowledged(write)) [successMs, startMs] = [write.returnMs, Infinity]
+    if (isAcknowledged(write)) {
+      successMs = write.returnMs
+      startMs = Infinity
+    }
   }
   return longest
 }

@@ -1,5 +1,6 @@
 /** Explains why a history violates a model, with a bounded amount of further work. */
 import { defined } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Linearization } from '../../lib/trace/trace.ts'
 import { byReturn, isCompleted, isPending, nameOf, shortText } from '../history/model-operation.ts'
 import type { Budget, Task } from './engine/budget.ts'
@@ -80,7 +81,7 @@ export function explain(refutation: Refutation, original: Problem, budget: Budge
 
 function blameOfConflict({ conflict, reason }: Conflict, original: Problem, lastId?: number): Blame {
   const sorted = [...conflict.filter(isPending), ...conflict.filter(isCompleted).sort(byReturn)]
-  const others = new Set(sorted.flatMap(({ id }) => (id === lastId ? [] : id)))
+  const others = new Set(sorted.filter(({ id }) => id !== lastId).map(({ id }) => id))
   const ids = lastId === undefined ? [...others] : [...others, lastId]
   return { message: `${unexplained(ids, original)}: ${reason}`, ids, isConflict: true, hasReason: true }
 }
@@ -105,12 +106,14 @@ function conflictUpToStuck({
   search,
 }: FailedSearch): Conflict | undefined {
   const stuck = defined(search.stuck, 'the operation at which the search ended')
-  const known = candidates.flatMap((each) => {
-    const operation = defined(operations[each.index], 'operation', each.index)
-    if (isCompleted(each) && byDue(each, stuck) <= 0) return operation
-    const isIrrelevant = each.isReadOnly || each.callMs > stuck.returnMs
-    return isIrrelevant ? [] : { ...operation, returnMs: Infinity, output: undefined }
-  })
+  const known = candidates
+    .map((each) => {
+      const operation = defined(operations[each.index], 'operation', each.index)
+      if (isCompleted(each) && byDue(each, stuck) <= 0) return operation
+      const isIrrelevant = each.isReadOnly || each.callMs > stuck.returnMs
+      return isIrrelevant ? undefined : { ...operation, returnMs: Infinity, output: undefined }
+    })
+    .filter(isDefined)
   const decision = model.decide?.(known, model.init())
   return decision && 'conflict' in decision ? decision : undefined
 }

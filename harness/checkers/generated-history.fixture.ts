@@ -21,9 +21,22 @@ const registerOf =
     return () => {
       const type = pick(random, types)
       if (type === 'read') return [{ type }, () => held]
-      if (type === 'delete') return [{ type }, () => void (held = null)]
-      const [expected, value] = [random.int(3) === 0 ? held : recent(), fresh()]
-      if (type === 'write') return [{ type, value }, () => void (held = value)]
+      if (type === 'delete')
+        return [
+          { type },
+          () => {
+            held = null
+          },
+        ]
+      const expected = random.int(3) === 0 ? held : recent()
+      const value = fresh()
+      if (type === 'write')
+        return [
+          { type, value },
+          () => {
+            held = value
+          },
+        ]
       return [{ type, expected, value }, () => held === expected && (held = value) === value]
     }
   }
@@ -38,7 +51,14 @@ const setOf =
       const value = type === 'add' ? fresh() : recent()
       if (type === 'contains') return [{ type, value }, () => held.has(value)]
       const change = () => (type === 'add' ? held.size < held.add(value).size : held.delete(value))
-      return [{ type, value }, random.int(2) === 0 ? change : () => void change()]
+      return [
+        { type, value },
+        random.int(2) === 0
+          ? change
+          : () => {
+              change()
+            },
+      ]
     }
   }
 
@@ -88,9 +108,15 @@ export const subjects = {
   keyValue: ({ random, fresh }): Subject => {
     let held = ''
     return () => {
-      const [type, value] = [pick(random, ['get', 'get', 'append', 'append', 'put']), `${fresh() || ''}`]
+      const type = pick(random, ['get', 'get', 'append', 'append', 'put'])
+      const value = `${fresh() || ''}`
       if (type === 'get') return [{ type }, () => held]
-      return [{ type, value }, () => void (held = type === 'put' ? value : held + value)]
+      return [
+        { type, value },
+        () => {
+          held = type === 'put' ? value : held + value
+        },
+      ]
     }
   },
   queue: ({ random, fresh }): Subject => {
@@ -98,22 +124,41 @@ export const subjects = {
     return () => {
       if (random.int(2) === 0) return [{ type: 'dequeue' }, () => held.shift() ?? null]
       const value = fresh()
-      return [{ type: 'enqueue', value }, () => void held.push(value)]
+      return [
+        { type: 'enqueue', value },
+        () => {
+          held.push(value)
+        },
+      ]
     }
   },
   counter: ({ random }): Subject => {
     let held = 0
     return () => {
-      const [type, value] = [pick(random, ['read', 'add', 'increment']), random.int(4) - 1]
-      if (type === 'add') return [{ type, value }, () => void (held += value)]
+      const type = pick(random, ['read', 'add', 'increment'])
+      const value = random.int(4) - 1
+      if (type === 'add')
+        return [
+          { type, value },
+          () => {
+            held += value
+          },
+        ]
       return [{ type }, () => (type === 'read' ? held : ++held)]
     }
   },
   'counter that grows': ({ random }): Subject => {
     let held = 0
     return () => {
-      const [type, value] = [pick(random, ['read', 'add', 'increment', 'increment']), 1 + random.int(3)]
-      if (type === 'add') return [{ type, value }, () => void (held += value)]
+      const type = pick(random, ['read', 'add', 'increment', 'increment'])
+      const value = 1 + random.int(3)
+      if (type === 'add')
+        return [
+          { type, value },
+          () => {
+            held += value
+          },
+        ]
       return [{ type }, () => (type === 'read' ? held || null : ++held)]
     }
   },
@@ -153,10 +198,8 @@ export function generateHistory(
   const freeMs = Array.from({ length: clients }, () => 0)
   const spans = Array.from({ length: count }, () => {
     const idleMs = Math.min(...freeMs)
-    const [callMs, tookMs] = [
-      idleMs + random.int(2 + Math.floor(durationMsMax / 10)),
-      random.int(durationMsMax + 1),
-    ]
+    const callMs = idleMs + random.int(2 + Math.floor(durationMsMax / 10))
+    const tookMs = random.int(durationMsMax + 1)
     freeMs[freeMs.indexOf(idleMs)] = callMs + tookMs
     return { callMs, returnMs: callMs + tookMs, atMs: callMs + random.int(tookMs + 1), tie: random.int(1000) }
   })

@@ -1,4 +1,5 @@
 /** Finds two operations whose revisions contradict real time. No conflict has fewer operations. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { describeEntries } from '../history/describe.ts'
 import { branchOf, covers, hasWritten, type Keys, type OkOperation } from '../history/history.ts'
 import { partsOf } from './partition.ts'
@@ -15,10 +16,12 @@ export function findInversion(
   completed: readonly OkOperation[],
   firstToReturn: readonly OkOperation[],
 ): Violation | undefined {
-  const inversions = completed.flatMap((late, index) => {
-    const early = firstToReturn[index]
-    return early && early.returnMs < late.callMs ? { late, early, index } : []
-  })
+  const inversions = completed
+    .map((late, index) => {
+      const early = firstToReturn[index]
+      return early && early.returnMs < late.callMs ? { late, early, index } : undefined
+    })
+    .filter(isDefined)
   const misplaced = new Set(inversions.map(({ late }) => late))
   const violation = (early: OkOperation, late: OkOperation, reason: string): Violation => ({
     checker: 'linearizable',

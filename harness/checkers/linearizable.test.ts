@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { type Guard, type History, type Operation, type Step, steps } from '../history/history.ts'
 import { crowd } from './crowd.fixture.ts'
@@ -15,9 +16,9 @@ type Cells = Readonly<Record<string, { readonly value: string; readonly modRevis
  * code with the checkers.
  */
 function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0): boolean {
-  const responses = left.flatMap(({ outcome, returnMs }) =>
-    outcome.type === 'ok' ? [{ ...outcome, returnMs }] : [],
-  )
+  const responses = left
+    .map(({ outcome, returnMs }) => (outcome.type === 'ok' ? { ...outcome, returnMs } : undefined))
+    .filter(isDefined)
   if (responses.length === 0) return true
   const lowest = Math.min(...responses.map((response) => response.revision))
   const free =

@@ -5,6 +5,7 @@
  * Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", VLDB
  * 2020.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { branchOf, isOk, type Operation } from '../history/history.ts'
 import { listKeys } from '../history/traffic.ts'
 import { addRealTime, type Graph, sortOrFindCycle } from './dependency-graph.ts'
@@ -28,7 +29,7 @@ export function* checkListAppend(operations: readonly Operation[]): Generator<Vi
     const longest = sightings.reduce((a, b) => (b.value.length > a.value.length ? b : a))
     const elements = elementsOf(longest.value)
     const fork = sightings.find(({ value }) => value !== '' && !`${longest.value},`.startsWith(`${value},`))
-    const order = elements.flatMap((element) => writers.get(`${key} ${element}`) ?? [])
+    const order = elements.map((element) => writers.get(`${key} ${element}`)).filter(isDefined)
     if (fork)
       yield violation(`list ${key} was both [${fork.value}] and [${longest.value}]: an append was lost`, [
         fork.operation,
@@ -46,9 +47,9 @@ export function* checkListAppend(operations: readonly Operation[]): Generator<Vi
     [...graph.keys()].filter((vertex) => typeof vertex !== 'number'),
     isOk,
   )
-  const cycle = sortOrFindCycle(graph).cycle?.flatMap(({ to, label }) =>
-    typeof to === 'number' ? [] : [{ to, label }],
-  )
+  const cycle = sortOrFindCycle(graph)
+    .cycle?.map(({ to, label }) => (typeof to === 'number' ? undefined : { to, label }))
+    .filter(isDefined)
   if (!cycle) return
   const path = cycle.map(({ to, label }) => `${label} #${to.id}`).join(', which ')
   yield violation(

@@ -33,12 +33,12 @@ export function longestOrder(operations: readonly Operation[], id: number): Line
     const after = entriesOf(parts, state)
     order.push(areSameEntries(before, after) ? [operation.id] : [operation.id, describeEntries(after)])
   }
-  const [expected, found] = [execute(stuck.request, state, stuck.outcome.revision), stuck.outcome].map(
-    ({ succeeded, results }) =>
-      [succeeded ? 'ok' : 'else', ...results.filter(({ length }) => length > 0).map(describeEntries)].join(
-        ' ',
-      ),
-  )
+  const describe = ({ succeeded, results }: Pick<typeof stuck.outcome, 'succeeded' | 'results'>): string => {
+    const entries = results.filter(({ length }) => length > 0).map(describeEntries)
+    return [succeeded ? 'ok' : 'else', ...entries].join(' ')
+  }
+  const expected = describe(execute(stuck.request, state, stuck.outcome.revision))
+  const found = describe(stuck.outcome)
   const why =
     expected === found
       ? `its revision, ${stuck.outcome.revision}, does not follow those of the operations above`

@@ -2,6 +2,7 @@
  * Splits a history into groups of operations that share no key, directly or transitively. Linearizability is
  * local (Herlihy and Wing 1990), so `linearizable.ts` checks each group separately.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import {
   type OkOperation,
   branchOf,
@@ -88,12 +89,14 @@ function expiriesIn(group: readonly Transacted[]): readonly Transacted[] {
   for (const operation of group)
     for (const { key, lease } of putsOf(operation))
       if (lease !== undefined) addTo(uses, lease, { operation, key })
-  return [...uses].flatMap(([lease, list]) => {
-    const keys = [...new Set(list.map(({ key }) => key))]
-    const request = steps(...keys.map((key) => ({ type: 'delete', key, lease }) as const))
-    const [first] = list.map(({ operation }) => operation).sort((a, b) => a.callMs - b.callMs)
-    return first ? { ...first, request, outcome: { type: 'unknown', code: 'lease' } as const } : []
-  })
+  return [...uses]
+    .map(([lease, list]) => {
+      const keys = [...new Set(list.map(({ key }) => key))]
+      const request = steps(...keys.map((key) => ({ type: 'delete', key, lease }) as const))
+      const [first] = list.map(({ operation }) => operation).sort((a, b) => a.callMs - b.callMs)
+      return first ? { ...first, request, outcome: { type: 'unknown', code: 'lease' } as const } : undefined
+    })
+    .filter(isDefined)
 }
 
 /** Everything in a transaction that names keys. */
@@ -189,7 +192,10 @@ function tracesOf(puts: readonly Put[], group: readonly Transacted[]): ReadonlyM
   const byValue = new Map<string, [Put, Trace][]>()
   for (const pair of traces) addTo(byValue, pair[0].value, pair)
   const matching = ({ key, value }: { readonly key: string; readonly value: string }): readonly Trace[] =>
-    byValue.get(value)?.flatMap(([put, trace]) => (put.key === key ? [trace] : [])) ?? []
+    byValue
+      .get(value)
+      ?.filter(([put]) => put.key === key)
+      .map(([, trace]) => trace) ?? []
   for (const operation of group) {
     for (const put of putsOf(operation)) for (const trace of matching(put)) trace.writers += 1
     for (const guard of operation.request.guards)

@@ -1,4 +1,5 @@
 /** Builds histories without a store. Requests are applied to the model in order, with optional anomalies. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import {
   type Change,
   covers,
@@ -101,7 +102,7 @@ export class Script {
     this.revision += 1
     this.#before = this.entries
     const kept = this.entries.filter((entry) => !changes.some(({ key }) => key === entry.key))
-    this.entries = [...kept, ...changes.flatMap(({ entry }) => entry ?? [])].sort((a, b) =>
+    this.entries = [...kept, ...changes.map(({ entry }) => entry).filter(isDefined)].sort((a, b) =>
       a.key < b.key ? -1 : 1,
     )
     this.#deliveries.push({ atMs: this.nowMs + 1, revision: this.revision, changes })

@@ -1,5 +1,6 @@
 /** Presents the store's transactions on one group of keys to the search. */
 import { defined } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type Entry, hasWritten, type OkOperation, type OkOutcome, rankOf } from '../history/history.ts'
 import type { Budget } from './engine/budget.ts'
 import { type Candidate, illegal, type Space } from './engine/space.ts'
@@ -57,10 +58,14 @@ export class StoreSpace implements Space {
     }
     this.firstToReturn = firsts.reverse()
     this.#seenRevisions = possible
-      .flatMap(({ revision }) => (revision > 0 ? revision : []))
+      .filter(({ revision }) => revision > 0)
+      .map(({ revision }) => revision)
       .sort((a, b) => a - b)
     const hinted = followsHints ? [...completed, ...possible.map(({ operation }) => operation)] : []
-    this.#hints = hinted.flatMap(({ hint }) => hint ?? []).sort((a, b) => a - b)
+    this.#hints = hinted
+      .map(({ hint }) => hint)
+      .filter(isDefined)
+      .sort((a, b) => a - b)
     this.candidates = this.#candidates()
     this.#numberOf({ contents: this.#contentsOf([]), revision: 0, position: 0 })
   }

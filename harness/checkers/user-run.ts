@@ -1,6 +1,7 @@
 /** Checks a history that a user has recorded, and gives the result as text or as a run with a report. */
 import { trusted } from '../../lib/api/meta/json.ts'
 import { defined } from '../../lib/platform/assert.ts'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { callOf, isAbsent, type ModelOperation, nameOf } from '../history/model-operation.ts'
 import { asTransaction, parseRegisterOperation, type RegisterHistory } from '../history/register-history.ts'
@@ -105,7 +106,7 @@ export function checkUserHistory(
         : 'expected a run or a list of operations; is an await missing?',
     )
   const isRegister = model && isFromCatalog(model) && 'cas' in model.inputFields
-  const isShort = !model || (isRegister && !('input' in Object(history[0])))
+  const isShort = !model || (isRegister && !('input' in propertiesOf(history[0])))
   const operations: Operations = isShort ? Array.from(history, parseRegisterOperation) : history
   const clock = createNodeClock()
   const options = { nowMs: () => clock.monotonicMs(), ...limits }

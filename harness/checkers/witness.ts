@@ -190,7 +190,7 @@ function byWrittenValue(
   for (const operation of operations) {
     if (operation.request.type !== 'txn') continue
     for (const branch of [operation.request.success, operation.request.failure]) {
-      const values = new Set(branch.flatMap((step) => (step.type === 'put' ? [step.value] : [])))
+      const values = new Set(branch.filter((step) => step.type === 'put').map((step) => step.value))
       for (const value of values) addTo(index, value, operation)
       if (values.size === 0 && mayWrite(steps(...branch))) addTo(index, undefined, operation)
     }

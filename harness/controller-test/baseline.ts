@@ -2,6 +2,7 @@
  * The fault-free runs of a controller test, and perturbed runs judged against them. The fault-free runs that
  * define the expected states are the references. A control is one more, which waits longer in one step.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Config } from './config.ts'
 import { describePerturbation, type Perturbation, planPerturbations, showsOldSpec } from './perturbation.ts'
 import { Precedents } from './precedents.ts'
@@ -257,7 +258,7 @@ export class Baseline {
 }
 
 export function snapshotsOf(runs: readonly TrialResult[], step: number): readonly Snapshot[] {
-  return runs.flatMap(({ steps }) => steps[step]?.snapshot ?? [])
+  return runs.map(({ steps }) => steps[step]?.snapshot).filter(isDefined)
 }
 
 /** A reference must have finished every step. */

@@ -1,5 +1,6 @@
 /** Says what a test did not examine, and why. */
 import { writeVerbs } from '../../cluster/library/clients/fault-proxy.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Baseline } from './baseline.ts'
 import { notComparedAcrossPaths } from './convergence.ts'
 import { perturbationKinds } from './perturbation.ts'
@@ -25,11 +26,18 @@ const varyingShownMax = 3
 export function coverageOf(baseline: Baseline, progress: Progress): ControllerTestCoverage {
   const { config, references } = baseline
   const { steps = [], trace = [] } = references[0] ?? {}
-  const bookkeeping = trace.flatMap((entry) => {
-    if (entry.type !== 'request' || isWrite(entry) || !writeVerbs.includes(entry.request.verb)) return []
-    const { isLock, resource, name } = entry.request
-    return isLock ? `the leader election lock ${name}` : /^(events|leases)$/.test(resource) ? resource : []
-  })
+  const bookkeeping = trace
+    .map((entry) => {
+      if (entry.type !== 'request' || isWrite(entry) || !writeVerbs.includes(entry.request.verb))
+        return undefined
+      const { isLock, resource, name } = entry.request
+      return isLock
+        ? `the leader election lock ${name}`
+        : /^(events|leases)$/.test(resource)
+          ? resource
+          : undefined
+    })
+    .filter(isDefined)
   return {
     stepsWithoutWrites: config.steps
       .filter((_, at) => at > 0 && steps[at]?.writes.length === 0)
@@ -70,9 +78,12 @@ function reasonOf(
 /** One line for each gap. Lists of varying fields are abridged. */
 export function gapLines({ coverage, varyingFields }: ControllerTestReport): readonly string[] {
   const { stepsWithoutWrites, faults, notCompared } = coverage
-  const reasons = new Set(faults.flatMap(({ reason }) => reason ?? []))
+  const reasons = new Set(faults.map(({ reason }) => reason).filter(isDefined))
   const kindsOf = (reason: string): string =>
-    faults.flatMap((fault) => (fault.reason === reason ? fault.kind : [])).join(', ')
+    faults
+      .filter((fault) => fault.reason === reason)
+      .map((fault) => fault.kind)
+      .join(', ')
   const varying = new Map<string, Set<string>>()
   for (const field of varyingFields) {
     const [kind = '', , ...path] = field.split(' ')

@@ -3,6 +3,7 @@
  * generated or random names are compared as a group.
  */
 import { deepEqual } from '../../lib/api/meta/json.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Snapshot, SnapshotObject } from './snapshot.ts'
 
 export type Group = readonly SnapshotObject[]
@@ -67,7 +68,8 @@ export function subjectsOf(references: readonly Snapshot[], actual?: Snapshot): 
     }
     return groups
   }
-  const [found, expected] = [grouped(actual?.objects), references.map(({ objects }) => grouped(objects))]
+  const found = grouped(actual?.objects)
+  const expected = references.map(({ objects }) => grouped(objects))
   return [...new Set([found, ...expected].flatMap((groups) => [...groups.keys()]))].sort().map((id) => ({
     id,
     expected: expected.map((groups) => groups.get(id) ?? []),
@@ -77,18 +79,20 @@ export function subjectsOf(references: readonly Snapshot[], actual?: Snapshot): 
 
 function brokenCopies(differences: readonly Difference[]): readonly Difference[] {
   const originals = new Map<string, Difference>()
-  return differences.flatMap((difference) => {
-    const { aspect, expected, found, path } = difference
-    // Which of several pods a status names first is a matter of chance.
-    if (aspect !== 'field' || found.length !== 1 || path.startsWith('status.')) return []
-    const values = expected.map((group) => textAt(group, path))
-    if (allEqual(values) || !values.every((value) => token.test(value))) return []
-    const first = originals.get(values.join()) ?? difference
-    originals.set(values.join(), first)
-    return textAt(first.found, first.path) === textAt(found, path)
-      ? []
-      : [{ ...difference, aspect: 'copy', original: `${first.path} of ${first.id}` }]
-  })
+  return differences
+    .map((difference): Difference | undefined => {
+      const { aspect, expected, found, path } = difference
+      // Which of several pods a status names first is a matter of chance.
+      if (aspect !== 'field' || found.length !== 1 || path.startsWith('status.')) return undefined
+      const values = expected.map((group) => textAt(group, path))
+      if (allEqual(values) || !values.every((value) => token.test(value))) return undefined
+      const first = originals.get(values.join()) ?? difference
+      originals.set(values.join(), first)
+      return textAt(first.found, first.path) === textAt(found, path)
+        ? undefined
+        : { ...difference, aspect: 'copy', original: `${first.path} of ${first.id}` }
+    })
+    .filter(isDefined)
 }
 
 export function differingPaths(groups: readonly Group[]): readonly string[] {
@@ -101,7 +105,10 @@ export function pathsOf(groups: readonly Group[]): readonly string[] {
 }
 
 export function valuesAt(group: Group, path: string): readonly string[] {
-  return group.flatMap(({ fields }) => fields[path] ?? []).sort()
+  return group
+    .map(({ fields }) => fields[path])
+    .filter(isDefined)
+    .sort()
 }
 
 export function textAt(group: Group, path: string): string {

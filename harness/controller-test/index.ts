@@ -33,7 +33,10 @@ export async function prepareControllerTest(
   const baseline = new Baseline(config, runner, new KnownProblems())
   const failed = await baseline.record().finally(() => runner.release())
   if (failed) throw new Error(findingText(baseline.findingOf(failed)))
-  const perturbations = baseline.perturbations().flatMap((one) => (showsOldSpec(one) ? [] : one.id))
+  const perturbations = baseline
+    .perturbations()
+    .filter((one) => !showsOldSpec(one))
+    .map((one) => one.id)
   if (perturbations.length === 0)
     throw new Error('no perturbation applies: the controller did not react to the scenario')
   return {

@@ -3,6 +3,7 @@
  * shrunk. A failure that is not reproduced, or that the comparison explains, makes the result inconclusive.
  */
 import type { Write } from '../../cluster/library/clients/fault-proxy.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Baseline } from './baseline.ts'
 import { groupOf, parsePerturbation, type Perturbation } from './perturbation.ts'
 import { haveCommonProblem } from './problems.ts'
@@ -19,7 +20,8 @@ const shrinkRunsMax = 12
 export async function confirm(baseline: Baseline, result: TrialResult): Promise<TrialResult | string> {
   const failed = { ...result, injected: result.injected.map((one) => withName(baseline, result, one)) }
   if (isCertain(failed)) return failed
-  const [title, advice] = [titleOf(baseline.findingOf(failed)), timingAdvice(baseline, failed)]
+  const title = titleOf(baseline.findingOf(failed))
+  const advice = timingAdvice(baseline, failed)
   const [isExplained, again] = await Promise.all([baseline.explains(failed), reproduce(baseline, failed)])
   if (isExplained)
     return `fault-free runs disagree (${title}); ${baseline.settleAdvice(failed.steps.length - 1)}${advice}`
@@ -96,7 +98,9 @@ function withName(baseline: Baseline, { steps }: TrialResult, one: Perturbation)
 function selectorOf({ references }: Baseline, step: number, writes: readonly Write[], write: Write): string {
   const { verb, resource, name } = write
   const isNamed = references.every(({ steps }) => {
-    const names = new Set(steps[step]?.writes.flatMap((other) => (isAlike(other, write) ? other.name : [])))
+    const names = new Set(
+      steps[step]?.writes.filter((other) => isAlike(other, write)).map((other) => other.name),
+    )
     return names.size > 1 && names.has(name)
   })
   const counted = writes.filter((other) => isAlike(other, write) && (!isNamed || other.name === name))
@@ -113,13 +117,15 @@ function suspectsOf(baseline: Baseline, { injected, steps, problems }: TrialResu
   const subjects = problems.filter(({ type }) => type === problems[0]?.type).map(({ subject }) => subject)
   const distances = problems[0]?.type === 'missing' ? [1, 2] : [0, 1]
   const suspects = distances.flatMap((distance) =>
-    baseline.references.flatMap((reference) => {
-      const { writes = [], idsByUid } = reference.steps[step] ?? {}
-      const first = writes.findIndex(({ uid }) => subjects.includes(idsByUid?.get(uid) ?? ''))
-      const write = writes[first - distance]
-      const selector = write && selectorOf(baseline, step, writes, write)
-      return injected.find(({ id, kind }) => id === `${kind}:${selector}`) ?? []
-    }),
+    baseline.references
+      .map((reference) => {
+        const { writes = [], idsByUid } = reference.steps[step] ?? {}
+        const first = writes.findIndex(({ uid }) => subjects.includes(idsByUid?.get(uid) ?? ''))
+        const write = writes[first - distance]
+        const selector = write && selectorOf(baseline, step, writes, write)
+        return injected.find(({ id, kind }) => id === `${kind}:${selector}`)
+      })
+      .filter(isDefined),
   )
   return [...new Set(suspects)]
 }

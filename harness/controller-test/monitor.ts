@@ -20,6 +20,7 @@ import {
 import type { ManagedController } from '../../cluster/library/clients/managed-controller.ts'
 import type { Change, StateObserver } from '../../cluster/library/clients/state-observer.ts'
 import type { ClientRequest } from '../../cluster/library/clients/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { StepActivity } from './perturbation.ts'
 import { scriptOf } from './pod-rules.ts'
 import { idOf, isCustom, isLock, type Normalizer, type Snapshot } from './snapshot.ts'
@@ -124,7 +125,9 @@ export class Monitor {
       this.note('output', line)
       parts.onOutput(line)
     })
-    controller.on('exit', (reason) => void this.step.exits.push(reason))
+    controller.on('exit', (reason) => {
+      this.step.exits.push(reason)
+    })
     controller.on('start', () => {
       this.isConnected = false
       this.#seenRequests.clear()
@@ -180,7 +183,7 @@ export class Monitor {
     const { normalizer, observer } = this.#parts
     this.#snapshot ??= normalizer.snapshot(
       observer.objects,
-      [...this.#deleteRequests].flatMap((uid) => this.idsByUid.get(uid) ?? []),
+      [...this.#deleteRequests].map((uid) => this.idsByUid.get(uid)).filter(isDefined),
       this.#creations,
     )
     return this.#snapshot
@@ -276,7 +279,8 @@ export class Monitor {
     let last: string = type
     let fields: Problem['fields']
     if (type === 'updated' && previous) {
-      const [before, after] = [normalizer.rawFields(previous), normalizer.rawFields(object)]
+      const before = normalizer.rawFields(previous)
+      const after = normalizer.rawFields(object)
       const paths = Object.keys({ ...before, ...after }).filter((path) => before[path] !== after[path])
       if (paths.length === 0) return
       for (const path of paths) if (path.startsWith('status.')) this.#noteTime(after[path])

@@ -12,6 +12,7 @@
  */
 import { createHash } from 'node:crypto'
 import { type Write, type WriteFaultKind, writeVerbs } from '../../cluster/library/clients/fault-proxy.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Snapshot } from './snapshot.ts'
 import type { ControllerTestOptions, PerturbationKind, ScenarioStep } from './types.ts'
 
@@ -122,16 +123,18 @@ function viewsBeforeDeletions(steps: readonly StepActivity[], viewStep: number):
     const previous = writes[index - 1]
     if (previous && (previous.deletedUids.length === 0 || previous.resource !== resource))
       view = `${viewStep}:${resource}:${deletionsOf(writes, resource).indexOf(write) + 1}`
-    return deletedUids.flatMap((uid) => {
-      const step = steps.findIndex(
-        ({ snapshot }, at) =>
-          at >= viewStep &&
-          snapshot.objects.some(({ id, createdIn }) => id === idsByUid?.get(uid) && createdIn >= viewStep),
-      )
-      if (step < 1) return []
-      if (resource !== 'pods' && step > viewStep) customView ??= `stale:${step}:${view}:custom`
-      return [`stale:${step}:${view}`]
-    })
+    return deletedUids
+      .map((uid) => {
+        const step = steps.findIndex(
+          ({ snapshot }, at) =>
+            at >= viewStep &&
+            snapshot.objects.some(({ id, createdIn }) => id === idsByUid?.get(uid) && createdIn >= viewStep),
+        )
+        if (step < 1) return undefined
+        if (resource !== 'pods' && step > viewStep) customView ??= `stale:${step}:${view}:custom`
+        return `stale:${step}:${view}`
+      })
+      .filter(isDefined)
   })
   return customView ? [...views, customView] : views
 }
@@ -198,7 +201,8 @@ export function pack(singles: readonly Perturbation[]): Perturbation[][] {
 /** Divides a batch into at most `count` runs of about equal size, without dividing a step. */
 export function divide(batch: readonly Perturbation[], count: number): readonly (readonly Perturbation[])[] {
   const partOf = ({ step }: Perturbation): number => {
-    const [before, own] = [batch.filter((one) => one.step < step), batch.filter((one) => one.step === step)]
+    const before = batch.filter((one) => one.step < step)
+    const own = batch.filter((one) => one.step === step)
     return Math.floor((count * (before.length + own.length / 2)) / batch.length)
   }
   return [...new Set(batch.map(partOf))].map((part) => batch.filter((one) => partOf(one) === part))

@@ -68,7 +68,7 @@ function podRulesOf(given: unknown): DefaultAnnotations {
   })
   return ({ metadata }) =>
     Object.fromEntries(
-      rules.flatMap(({ selector, texts }) => (matchesLabels(selector, metadata.labels) ? texts : [])),
+      rules.filter(({ selector }) => matchesLabels(selector, metadata.labels)).flatMap(({ texts }) => texts),
     )
 }
 

@@ -1,4 +1,5 @@
 /** Tells new problems from those already reported, and derives the `ignore` rules that would silence one. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Problem } from './types.ts'
 
 /** A scenario can go on after a problem of these types. That is all that "harmless" means here. */
@@ -23,17 +24,17 @@ export class KnownProblems {
 
   /** Also removes the known fields of an object that differs in new ones too. */
   withoutHarmless(problems: readonly Problem[]): readonly Problem[] {
-    return problems.flatMap((problem) => {
-      if (!harmlessTypes.includes(problem.type)) return [problem]
-      if (this.hasAll([problem])) return []
-      if (problem.type !== 'different') return [problem]
-      return [
-        {
+    return problems
+      .map((problem) => {
+        if (!harmlessTypes.includes(problem.type)) return problem
+        if (this.hasAll([problem])) return undefined
+        if (problem.type !== 'different') return problem
+        return {
           ...problem,
           details: problem.details.filter((line) => !this.hasAll([{ ...problem, details: [line] }])),
-        },
-      ]
-    })
+        }
+      })
+      .filter(isDefined)
   }
 }
 
@@ -59,7 +60,7 @@ function keysOf(problem: Problem): readonly string[] {
 }
 
 function pathsOf({ type, details, fields = [] }: Problem): readonly string[] {
-  if (type === 'different') return details.flatMap((line) => /^[-+] (.+?): /.exec(line)?.[1] ?? [])
+  if (type === 'different') return details.map((line) => /^[-+] (.+?): /.exec(line)?.[1]).filter(isDefined)
   return fields
 }
 

@@ -48,7 +48,8 @@ function isCopy(
   { path, value }: Record<'path' | 'value', string>,
   { source, input }: Record<'source' | 'input', string>,
 ): boolean {
-  const [text, wanted] = [value.replaceAll('"', ''), input.replaceAll('"', '')]
+  const text = value.replaceAll('"', '')
+  const wanted = input.replaceAll('"', '')
   if (!/^".*[a-z]/i.test(input)) return text === wanted && path.split('.').at(-1) === source.split('.').at(-1)
   return text === wanted || (wanted.length >= embeddedLengthMin && text.includes(wanted))
 }

@@ -2,6 +2,7 @@
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { isBookkeeping, writeVerbs } from '../../cluster/library/clients/fault-proxy.ts'
 import type { ClientRequest } from '../../cluster/library/clients/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ControllerTestReport, Finding, PerturbationKind, Problem, TraceEntry } from './types.ts'
 
 const shownMax = { causes: 6, problems: 6, details: 6, trace: 10, columns: 160, context: 30 }
@@ -59,7 +60,7 @@ export function ignoreFlags({ ignore }: Finding): string {
 }
 
 export function hintsOf({ perturbations }: Finding): readonly string[] {
-  return [...new Set(perturbations.flatMap((id) => hints[id.replace(/:.*/, '')] ?? []))]
+  return [...new Set(perturbations.map((id) => hints[id.replace(/:.*/, '')]).filter(isDefined))]
 }
 
 export function problemTitle({ type, subject }: Problem): string {
@@ -91,7 +92,7 @@ export function isWrite(entry: TraceEntry): boolean {
 }
 
 export function outputOf(trace: readonly TraceEntry[]): readonly string[] {
-  return trace.flatMap((entry) => (entry.type === 'output' ? [entry.text] : []))
+  return trace.map((entry) => (entry.type === 'output' ? entry.text : undefined)).filter(isDefined)
 }
 
 export function isFault(entry: TraceEntry): boolean {
@@ -128,7 +129,8 @@ export function harmfulWrites({ problems, trace }: Finding): ReadonlyMap<TraceEn
 }
 
 function writesAroundFault(finding: Finding): readonly string[] {
-  const [{ trace }, harmful] = [finding, harmfulWrites(finding)]
+  const { trace } = finding
+  const harmful = harmfulWrites(finding)
   const isFutile = (entry: TraceEntry): boolean =>
     entry.type === 'request' && entry.request.verb === 'delete' && entry.request.status === 404
   const entries = trace.filter(

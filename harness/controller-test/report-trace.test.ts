@@ -90,7 +90,7 @@ t.test(
         .map(({ verb }) => verb),
       ['creates', 'updates', 'updates'],
     )
-    const lines = trace.events.flatMap((event) => (event.type === 'log' ? event.text : []))
+    const lines = trace.events.filter((event) => event.type === 'log').map((event) => event.text)
     t.same([...new Set(lines)], ['[the earlier output is omitted]', 'red'])
   },
 )
@@ -137,7 +137,8 @@ t.test('the preconditions of protobuf requests are shown, and an eviction has it
 t.test('a watch that begins with the current objects has delivered all up to its bookmark', async (t) => {
   const line = (type: string, resourceVersion: string) =>
     `${JSON.stringify({ type, object: { metadata: { resourceVersion } } })}\n`
-  const [relay, chunks] = [new WatchRelay(), [Buffer.from(line('ADDED', '3') + line('BOOKMARK', '9'))]]
+  const relay = new WatchRelay()
+  const chunks = [Buffer.from(line('ADDED', '3') + line('BOOKMARK', '9'))]
   const source = { read: async () => chunks.shift(), cancel: () => {} }
   await relay.relay('pods', new URLSearchParams('sendInitialEvents=true'), source).read()
   t.equal(relay.delivered.get('pods'), 9)

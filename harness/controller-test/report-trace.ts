@@ -1,4 +1,5 @@
 /** Puts a controller test into the player's page, with a run for each finding and one without faults. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type Change, changesIn, involvedObjects } from '../../lib/trace/objects.ts'
 import { emptyTrace, type Report, type Trace } from '../../lib/trace/trace.ts'
 import { logsOf, pageOf } from '../report/report-page.ts'
@@ -113,10 +114,14 @@ function suspectAmong(
   { type, details }: Problem,
   finding: Finding,
 ): Change | undefined {
-  const stepMs = finding.trace.flatMap((entry) => (entry.type === 'step' ? entry.atMs : [])).at(-1) ?? 0
-  const harmful = [...harmfulWrites(finding).keys()].flatMap((entry) =>
-    entry.type === 'request' ? entry.request.atMs : [],
-  )
+  const stepMs =
+    finding.trace
+      .map((entry) => (entry.type === 'step' ? entry.atMs : undefined))
+      .filter(isDefined)
+      .at(-1) ?? 0
+  const harmful = [...harmfulWrites(finding).keys()]
+    .filter((entry) => entry.type === 'request')
+    .map((entry) => entry.request.atMs)
   const differs = (path: string): boolean =>
     details.some((line) => line.startsWith(`${path}:`, 2) || line.startsWith(`${path}[`, 2))
   return changes.findLast(({ request, fields }) => {
@@ -128,9 +133,9 @@ function suspectAmong(
 
 /** The writes of both runs side by side, in the step of the first fault, or else in the failing step. */
 function writesTable(trace: readonly TraceEntry[], reference: readonly TraceEntry[]): Report['table'] {
-  const [own = [], expected = []] = [trace, reference].map((entries) =>
-    entries.filter((entry) => isWrite(entry) || entry.type === 'step' || entry.type === 'fault'),
-  )
+  const isShown = (entry: TraceEntry) => isWrite(entry) || entry.type === 'step' || entry.type === 'fault'
+  const own = trace.filter(isShown)
+  const expected = reference.filter(isShown)
   const fault = own.findIndex(isFault)
   const start = own.findLastIndex(({ type }, index) => type === 'step' && (fault === -1 || index < fault))
   // A shrunk scenario may number its steps differently.
@@ -138,9 +143,9 @@ function writesTable(trace: readonly TraceEntry[], reference: readonly TraceEntr
   const match = expected.findIndex((entry) => entry.type === 'step' && nameOf(entry) === nameOf(own[start]))
   const skipped = Math.max(0, fault - start - 1 - writesShown.beforeFault)
   const stepCount = own.slice(start).filter(({ type }) => type === 'step').length
-  const end = expected.flatMap(({ type }, index) => (type === 'step' && index >= match ? index : []))[
-    stepCount
-  ]
+  const end = expected
+    .map(({ type }, index) => (type === 'step' && index >= match ? index : undefined))
+    .filter(isDefined)[stepCount]
   const columns = [own.slice(start + skipped), match === -1 ? [] : expected.slice(match + skipped, end)]
   return [
     ["The controller's writes in this run", 'In a fault-free run'],

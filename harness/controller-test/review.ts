@@ -21,8 +21,10 @@ export interface Review {
 export function reviewOf(baseline: Baseline): Review {
   const { steps = [], trace = [] } = baseline.references[0] ?? {}
   const width = Math.max(...baseline.config.steps.map(({ name }) => name.length))
-  const [lines, doubts, notes]: [string[], string[], string[]] = [[], [], []]
-  const requests = trace.flatMap((entry) => (entry.type === 'request' ? [entry.request] : []))
+  const lines: string[] = []
+  const doubts: string[] = []
+  const notes: string[] = []
+  const requests = trace.filter((entry) => entry.type === 'request').map((entry) => entry.request)
   const forbidden = requests.filter(({ status }) => status === 403)
   notes.push(...forbidden.map(forbiddenText))
   const { lacksStub } = baseline

@@ -162,7 +162,9 @@ export class Runner {
   }
 
   #keepIfCutShort(trial: Trial): () => void {
-    const keep = (): void => void this.unfinished.push(trial.soFar())
+    const keep = (): void => {
+      this.unfinished.push(trial.soFar())
+    }
     this.#config.signal?.addEventListener('abort', keep)
     return () => this.#config.signal?.removeEventListener('abort', keep)
   }

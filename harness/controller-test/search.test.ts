@@ -1,5 +1,6 @@
 import t from 'tap'
 import { trusted } from '../../lib/api/meta/json.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { nightly } from '../../lib/platform/testing/skip.ts'
 import { lockAnnotation } from '../../cluster/library/clients/fault-proxy.ts'
 import {
@@ -265,11 +266,13 @@ t.test(
       controller,
       samples: [{ ...sample, spec: { colour: 'red' } }],
       faults: ['crash'],
-      onProgress: ({ text }) => void texts.push(text),
+      onProgress: ({ text }) => {
+        texts.push(text)
+      },
     })
-    const phases = texts.flatMap(
-      (text) => /^(! the controller may|fault-free|run|checking|shrinking)/.exec(text)?.[0] ?? [],
-    )
+    const phases = texts
+      .map((text) => /^(! the controller may|fault-free|run|checking|shrinking)/.exec(text)?.[0])
+      .filter(isDefined)
     t.same(
       phases.filter((phase, index) => phase !== phases[index - 1]),
       ['! the controller may', 'fault-free', 'run', 'fault-free', 'run', 'checking', 'run', 'shrinking'],
@@ -305,7 +308,8 @@ t.test(
       await context.client.resource(resources.namespaces).get('default')
       await context.sleep(300)
       return runOperator(context, [resources.configMaps], async (pass) => {
-        const [settings, port] = [pass.get(resources.configMaps), `${pass.spec.uiPort}`]
+        const settings = pass.get(resources.configMaps)
+        const port = `${pass.spec.uiPort}`
         if (settings === undefined) return pass.ensure(resources.configMaps, 'db')
         await pass.update(resources.configMaps, settings, { data: { port } })
         if (port !== '0') return pass.ensure(resources.configMaps, 'ui')

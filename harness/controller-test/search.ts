@@ -340,7 +340,7 @@ class Search {
     this.#progress.plan(queue)
     const planned = [...this.#progress.planned.values()]
     const kinds = tally(
-      perturbationKinds.flatMap((kind) => planned.flatMap((one) => (one.kind === kind ? kind : []))),
+      perturbationKinds.flatMap((kind) => planned.filter((one) => one.kind === kind).map(() => kind)),
     )
     this.#results.tell({
       text: `${plural(planned.length, 'perturbation')} in ${plural(this.#progress.runs.total, 'run')}: ${kinds}`,

@@ -17,7 +17,11 @@ t.setTimeout(timeout)
 const createsAtStartup: ControllerProgram = async (context) => {
   await context.client.resource(resources.configMaps, 'default').create({ metadata: { name: 'hub' } })
   const cache = await context.informer(boats)
-  cache.onChange({ add: () => void putMap(context, 'ida', {}).catch(() => {}) })
+  cache.onChange({
+    add: () => {
+      void putMap(context, 'ida', {}).catch(() => {})
+    },
+  })
 }
 
 t.test(
@@ -28,7 +32,8 @@ t.test(
     t.match((await testController({ ...options, controller: createsAtStartup })).findings, [
       { problems: [{ type: 'crash loop' }] },
     ])
-    let [conflicts, endTime] = [0, (): void => {}]
+    let conflicts = 0
+    let endTime = (): void => {}
     const controller: ControllerProgram = async (context) => {
       if (conflicts === 2) endTime()
       await Promise.resolve(createsAtStartup(context)).catch((error) => {
@@ -67,7 +72,9 @@ t.test('a change that is dropped in only one of two identical runs is a finding'
       await putMap(context, 'ida', { data: { size: `${size}`, token: `t${starts}` } })
       await setStatus(context, { isCreated: true })
     }
-    const onEvent = (size: number) => void (isPending || reconcileLater(size).catch(() => {}))
+    const onEvent = (size: number) => {
+      void (isPending || reconcileLater(size).catch(() => {}))
+    }
     const cache = await context.informer(boats)
     cache.onChange({ add: ({ spec }) => onEvent(spec.size), update: (_, { spec }) => onEvent(spec.size) })
   }

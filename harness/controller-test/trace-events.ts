@@ -7,6 +7,7 @@ import { keyOf } from '../../lib/client/index.ts'
 import { isBookkeeping, type SentWrite, type Write } from '../../cluster/library/clients/fault-proxy.ts'
 import type { Change } from '../../cluster/library/clients/state-observer.ts'
 import type { ClientRequest } from '../../cluster/library/clients/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { TraceEvent, WriteRequest } from '../../lib/trace/events.ts'
 import { clipped } from '../../lib/trace/wording.ts'
 import { differenceOf, isResourceOf, preconditionsOf } from '../report/object-events.ts'
@@ -26,56 +27,60 @@ const readsMax = 3
 
 /** A fault that has a trace entry of its own produces no event here. */
 export function eventsOf(entries: readonly TraceEntry[]): readonly TraceEvent[] {
-  const kinds = [...new Set(entries.flatMap((entry) => entryChanges.get(entry)?.object.kind ?? []))]
+  const kinds = [...new Set(entries.map((entry) => entryChanges.get(entry)?.object.kind).filter(isDefined))]
   /** The writes whose change has not been seen yet. */
   const pending = new Map<Write & SentWrite, WriteRequest>()
   let reads: WriteRequest['reads'] = []
-  return entries.flatMap((entry): TraceEvent | [] => {
-    if (entry.type === 'request') {
-      const { atMs, verb, resource, error } = entry.request
-      const [write, text] = [requestWrites.get(entry.request), requestText(entry.request)]
-      if (write) pending.set(write, { ...requestOf(write, kinds), reads })
-      if (
-        /^(get|list)$/.test(verb) &&
-        !isBookkeeping(resource) &&
-        !/resourceVersion=0\b/.test(entry.request.url)
-      )
-        reads = [...reads, { atMs, text }].slice(-readsMax)
-      const isWarning = isWrite(entry) && error !== undefined
-      return {
-        type: 'note',
-        process: controller,
-        atMs,
-        text: `The controller sends ${text}${error ? `: ${error}` : ''}`,
-        isWarning,
-        isRoutine: !isWarning,
+  return entries
+    .map((entry): TraceEvent | undefined => {
+      if (entry.type === 'request') {
+        const { atMs, verb, resource, error } = entry.request
+        const write = requestWrites.get(entry.request)
+        const text = requestText(entry.request)
+        if (write) pending.set(write, { ...requestOf(write, kinds), reads })
+        if (
+          /^(get|list)$/.test(verb) &&
+          !isBookkeeping(resource) &&
+          !/resourceVersion=0\b/.test(entry.request.url)
+        )
+          reads = [...reads, { atMs, text }].slice(-readsMax)
+        const isWarning = isWrite(entry) && error !== undefined
+        return {
+          type: 'note',
+          process: controller,
+          atMs,
+          text: `The controller sends ${text}${error ? `: ${error}` : ''}`,
+          isWarning,
+          isRoutine: !isWarning,
+        }
       }
-    }
-    const { type, atMs, text } = entry
-    if (text === startLine) reads = []
-    if (type === 'output')
+      const { type, atMs, text } = entry
+      if (text === startLine) reads = []
+      if (type === 'output')
+        return {
+          type: 'log',
+          process: controller,
+          atMs,
+          text: stripVTControlCharacters(clipped(text, lineLengthMax)),
+        }
+      if (type === 'step')
+        return { type: 'note', process: 'scenario', atMs, text: `The step ${text} begins.` }
+      const change = entryChanges.get(entry)
+      if (change === undefined) return undefined
+      const { object, previous, revision } = change
+      const [write, request] = [...pending].find(([each]) => isCauseOf(change, each)) ?? []
+      if (write && write.verb !== 'deletecollection') pending.delete(write)
       return {
-        type: 'log',
-        process: controller,
+        type: 'object',
+        process: `${object.kind} ${keyOf(object)}`,
         atMs,
-        text: stripVTControlCharacters(clipped(text, lineLengthMax)),
+        revision,
+        author: write ? 'The controller' : managerOf(change),
+        ...differenceOf(object.kind, previous, change.type === 'deleted' ? undefined : object),
+        request,
       }
-    if (type === 'step') return { type: 'note', process: 'scenario', atMs, text: `The step ${text} begins.` }
-    const change = entryChanges.get(entry)
-    if (change === undefined) return []
-    const { object, previous, revision } = change
-    const [write, request] = [...pending].find(([each]) => isCauseOf(change, each)) ?? []
-    if (write && write.verb !== 'deletecollection') pending.delete(write)
-    return {
-      type: 'object',
-      process: `${object.kind} ${keyOf(object)}`,
-      atMs,
-      revision,
-      author: write ? 'The controller' : managerOf(change),
-      ...differenceOf(object.kind, previous, change.type === 'deleted' ? undefined : object),
-      request,
-    }
-  })
+    })
+    .filter(isDefined)
 }
 
 function isCauseOf(

@@ -99,7 +99,8 @@ export class Trial {
 
   /** What the run has shown so far. A state counts only once the controller has stopped working on it. */
   soFar(): UnfinishedRun {
-    const [monitor, index] = [this.#monitor, this.#stepIndex]
+    const monitor = this.#monitor
+    const index = this.#stepIndex
     const isAtRest = monitor.stalledMs >= this.#config.settleMs && this.#holds.length === 0
     const oracle = this.#plan.oracle?.(index)
     const problemsOf = (snapshot: Snapshot) =>
@@ -310,7 +311,8 @@ export class Trial {
 
   /** A step ends soon after it reaches the expected state. Only a wrong state is given the full time. */
   async #awaitExpected(index: number, oracle: Oracle, share: number): Promise<void> {
-    const [monitor, { proxy }] = [this.#monitor, this.#parts]
+    const monitor = this.#monitor
+    const { proxy } = this.#parts
     const { recoveryMs = this.#config.recoveryMs } = this.#plan
     let compared: { readonly snapshot: Snapshot; readonly problems: readonly Problem[] } | undefined
     const wrongObjects = (): readonly Problem[] =>
@@ -353,7 +355,8 @@ export class Trial {
    * Whether a quiet step may be unfinished. The controller may be blocked, for example in a call to a pod.
    */
   #mayContinue(index: number): boolean {
-    const [monitor, step] = [this.#monitor, this.#config.steps[index]]
+    const monitor = this.#monitor
+    const step = this.#config.steps[index]
     if (step?.isBad) return false
     if (monitor.transitionDelayMs() !== undefined) return true
     return (

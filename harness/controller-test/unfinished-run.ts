@@ -1,4 +1,5 @@
 /** Describes what a run had shown when the time limit or a signal ended the test. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Perturbation } from './perturbation.ts'
 import { isFault, isWrite, outputOf, plural, problemTitle, requestText, tally } from './report-text.ts'
 import type { Problem, TraceEntry } from './types.ts'
@@ -29,11 +30,13 @@ export function describeUnfinished({
   trace,
 }: UnfinishedRun): string | undefined {
   const sinceFault = injected.length === 0 ? [] : trace.slice(trace.findLastIndex(isFault) + 1)
-  const refused = sinceFault.flatMap((entry) =>
-    entry.type === 'request' && isWrite(entry) && entry.request.status >= 400
-      ? requestText(entry.request)
-      : [],
-  )
+  const refused = sinceFault
+    .map((entry) =>
+      entry.type === 'request' && isWrite(entry) && entry.request.status >= 400
+        ? requestText(entry.request)
+        : undefined,
+    )
+    .filter(isDefined)
   const lines = [
     ...problems.slice(0, linesMax).map((problem) => {
       const diff = problem.type === 'different' ? ` (${problem.details.slice(0, 2).join(', ')})` : ''

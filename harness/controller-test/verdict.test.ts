@@ -26,7 +26,8 @@ const annotated = (hash: string | undefined, { owner = 'a', template = '1' } = {
     { spec: { template: { metadata: { annotations: { hash: template } } } } },
     { annotations: { 'input-hash': hash, owner } },
   )
-const [pod, claim] = [object('Pod', 'a'), object('PersistentVolumeClaim', 'a')]
+const pod = object('Pod', 'a')
+const claim = object('PersistentVolumeClaim', 'a')
 const problemsOf = (reference: Snapshot, actual: Snapshot) =>
   verdictOf({ references: [reference] }, actual).problems
 
@@ -134,7 +135,8 @@ t.test('a faulty run that appends a condition does not switch off their comparis
 })
 
 t.test('a phase that differs between identical runs is a race, and excuses no third value', async (t) => {
-  const [running, pending] = [phase('Running', { id: 1 }), phase('Pending', { id: 2 })]
+  const running = phase('Running', { id: 1 })
+  const pending = phase('Pending', { id: 2 })
   t.same(racesOf({ references: [running] }, pending), [
     {
       type: 'different',

@@ -2,6 +2,7 @@
  * Judges the state after one step, as a pure function of recorded runs: its differences, less the exemptions.
  */
 import { trusted } from '../../lib/api/meta/json.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { partsOf } from '../../lib/trace/objects.ts'
 import { isSecret } from '../report/object-events.ts'
 import {
@@ -37,10 +38,12 @@ type Judged = Difference & { readonly exemption: Exemption | undefined }
 export function verdictOf(evidence: Evidence, actual: Snapshot): Verdict {
   const judged = judge(evidence, actual)
   const remaining = judged.filter(({ exemption }) => !exemption)
-  const problems = remaining.flatMap((difference) => {
-    const own = remaining.filter(({ id }) => id === difference.id)
-    return difference === own[0] ? [problemOf(difference, own)] : []
-  })
+  const problems = remaining
+    .map((difference) => {
+      const own = remaining.filter(({ id }) => id === difference.id)
+      return difference === own[0] ? problemOf(difference, own) : undefined
+    })
+    .filter(isDefined)
   return {
     problems: problems.sort((a, b) => Number(a.type === 'different') - Number(b.type === 'different')),
     exempted: judged.filter(({ exemption }) => exemption),
@@ -89,7 +92,8 @@ function problemOf(
     return { type: 'wrongly deleted', subject, details: [`the controller deleted it${aftermathOf(found)}`] }
   if (aspect !== 'count') return { type: 'different', subject, details: all.flatMap(diffOf) }
   const sizes = expected.map(({ length }) => length)
-  const [min, max] = [Math.min(...sizes), Math.max(...sizes)]
+  const min = Math.min(...sizes)
+  const max = Math.max(...sizes)
   const range = min === max ? min : `${min} to ${max}`
   const counts = subject.includes('*') ? [`expected ${range}, found ${found.length}`] : []
   if (max === 0) return { type: 'leaked', subject, details: [...counts, ...listing('+', found)] }

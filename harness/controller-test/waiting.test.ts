@@ -2,6 +2,7 @@
 import t from 'tap'
 import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import {
   type ControllerContext,
@@ -52,11 +53,15 @@ t.test(
       controller: poller(5000, ensurePod),
       scenario: [create],
       faults: ['crash'],
-      onProgress: (one) => void progress.push(one),
+      onProgress: (one) => {
+        progress.push(one)
+      },
     })
     t.equal(result, 'held')
     t.ok(progress.some((one) => one.type === 'result' && one.settleMs === 6000))
-    const changes = referenceTrace.flatMap((entry) => (entry.type === 'change' ? entry : []))
+    const changes = referenceTrace
+      .map((entry) => (entry.type === 'change' ? entry : undefined))
+      .filter(isDefined)
     t.match(changes.at(-1)?.text, /Boat .* status.state/)
     t.ok(Number(changes.at(-1)?.atMs) < 10_000)
   },
@@ -146,7 +151,9 @@ t.test('the cause is found at once although the order of writes varies', { timeo
     if (typeof inner === 'function') await inner(context)
   }
   const texts: string[] = []
-  const onProgress = ({ text }: ControllerTestProgress): void => void texts.push(text)
+  const onProgress = ({ text }: ControllerTestProgress): void => {
+    texts.push(text)
+  }
   const options = { ...common, controller, scenario: [create] }
   const only = ['crash:1:create:configmaps:1:m4']
   const { findings } = await testController({ ...options, onProgress })
@@ -161,7 +168,12 @@ t.test('a finding is confirmed although its first difference turns out to vary',
   const inner = mapMaker(3, 2)
   const controller: ControllerProgram = async (context) => {
     // Only the first two fault-free runs have this map.
-    const add = starts++ < 2 ? () => void putMap(context, 'a', {}) : () => {}
+    const add =
+      starts++ < 2
+        ? () => {
+            void putMap(context, 'a', {})
+          }
+        : () => {}
     await context.informer(boats).then((cache) => cache.onChange({ add }))
     if (typeof inner === 'function') await inner(context)
   }
@@ -239,7 +251,10 @@ t.test('the changes to a sample have an effect, and one of them is a switch', { 
     controller,
     samples: [{ ...sample, spec }],
     signal: stop.signal,
-    onProgress: ({ text }) => (text.startsWith('fault-free') ? stop.abort() : void texts.push(text)),
+    onProgress: ({ text }) => {
+      if (text.startsWith('fault-free')) stop.abort()
+      else texts.push(text)
+    },
   })
   t.match(
     texts.filter((text) => text.startsWith('  ')),
@@ -308,7 +323,9 @@ t.test(
         scenario: [create],
         faults: ['crash'],
         timeMs,
-        onProgress: ({ type }) => void (nowMs += type === 'run' ? 60_000 : 0),
+        onProgress: ({ type }) => {
+          nowMs += type === 'run' ? 60_000 : 0
+        },
       })
       const report = await search(config, { ...createNodeClock(), monotonicMs: () => nowMs })
       return { ...report, isInTime: nowMs <= timeMs }

@@ -1,6 +1,7 @@
 import { mkdirSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { pick, type Random, seededRandom } from '../../lib/platform/random.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -34,7 +35,7 @@ const conventionOf = (random: Random): Convention => ({
 function eventsOf(history: readonly Generated[], choose: () => Convention): Event[] {
   const timed = history.flatMap(({ key, input, output, callMs, returnMs }, process) => {
     const convention = choose()
-    const { type: f, expected, value = null } = Object(input)
+    const { type: f, expected, value = null } = propertiesOf(input)
     const argument = f === 'cas' ? [expected, value] : value
     const event = (type: string, atMs: number, inner: unknown, isWrapped = true) => {
       const flat = inner === null && f !== 'read' ? [key] : [key, inner].flat()
@@ -106,7 +107,8 @@ t.test('a history in any convention, or in a mixture, has its own verdict or is 
       history.filter(({ output }) => output !== false),
       models.register(),
     ).result
-    const [isMixed, convention] = [random.int(3) === 0, conventionOf(random)]
+    const isMixed = random.int(3) === 0
+    const convention = conventionOf(random)
     const events = eventsOf(history, () => (isMixed ? conventionOf(random) : convention))
     const hasField = events.some(({ key }) => key !== undefined)
     // The columns have no place for the field `key`.
@@ -127,7 +129,8 @@ t.test('a history in any convention, or in a mixture, has its own verdict or is 
 })
 
 t.test('a history is found in a directory, behind a link, and in gzip, but not past the limit', async (t) => {
-  const [root, files] = [t.testdir(), createNodeFiles()]
+  const root = t.testdir()
+  const files = createNodeFiles()
   mkdirSync(`${root}/store/run`, { recursive: true })
   t.throws(() => readHistoryFile(files, `${root}/store`), /has none of history\.edn/)
   symlinkSync('run', `${root}/store/latest`)

@@ -13,7 +13,8 @@ export type Syntax = 'edn' | 'json'
 
 const depthMax = 100
 const closers: Readonly<Record<string, string>> = { '[': ']', '(': ')', '{': '}' }
-const [blank, delimiter] = [1, 2]
+const blank = 1
+const delimiter = 2
 /** Blanks and delimiters, by character code. Any other character is part of a word. */
 const characterKinds = { edn: kindsOf(',', ';"()[]{}\\'), json: kindsOf('', ',:"[]{}') }
 /** A cache by hash. Names and keywords recur in every record, and sharing them saves time and memory. */

@@ -114,7 +114,8 @@ export class JepsenEvents {
   /** Call it once, after the last event. */
   finish(keys: KeySource | undefined): PairedEvents {
     const { keySource, ambiguity }: KeyFinding = keys ? { keySource: keys } : findKeySource(this.#invocations)
-    const [operations, failed] = [new Array<Operation>(), new Array<Operation>()]
+    const operations = new Array<Operation>()
+    const failed = new Array<Operation>()
     const keyTypes = new Map<string, string>()
     // Each invocation is released when it has been converted, which halves the memory of a long history.
     const left = this.#invocations.reverse()

@@ -33,10 +33,12 @@ export function misspellingIn(fields: readonly string[]): (operation: object) =>
  * same.
  */
 function resembles(name: string, field: string): boolean {
-  const [found, wanted] = [name.toLowerCase().replace(/[-_ ]/g, ''), field.toLowerCase()]
+  const found = name.toLowerCase().replace(/[-_ ]/g, '')
+  const wanted = field.toLowerCase()
   let at = 0
   while (at < wanted.length && found[at] === wanted[at]) at += 1
-  const [rest, wantedRest] = [found.slice(at), wanted.slice(at)]
+  const rest = found.slice(at)
+  const wantedRest = wanted.slice(at)
   return (
     [rest.slice(1), `${rest[1]}${rest[0]}${rest.slice(2)}`].includes(wantedRest) ||
     [rest, rest.slice(1)].includes(wantedRest.slice(1)) ||

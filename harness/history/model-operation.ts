@@ -1,5 +1,6 @@
 /** An operation on any kind of object, as a user records it and as the checker reads it. */
 import { showValue } from '../../lib/platform/encoding/show-value.ts'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import type { Call } from '../../lib/trace/trace.ts'
 import { misspellingIn } from './misspelling.ts'
 
@@ -78,9 +79,9 @@ export function problemOfOperation(operation: Recorded): string | undefined {
 }
 
 export function invalidOperation(operation: unknown, id: number, problem: string): RangeError {
-  const { line } = Object(operation)
+  const { line } = propertiesOf(operation)
   const shown = line
-    ? Object.fromEntries(Object.entries(Object(operation)).filter(([, value]) => value !== undefined))
+    ? Object.fromEntries(Object.entries(propertiesOf(operation)).filter(([, value]) => value !== undefined))
     : operation
   return new RangeError(`operation ${id}${line ? ` in line ${line}` : ''} ${problem}: ${shortText(shown)}`)
 }

@@ -26,7 +26,8 @@ export function spansOfNemesis(events: readonly NemesisEvent[]): FaultSpan[] {
     const completion = events[at + 1]?.f === first.f ? events[at + 1] : undefined
     at += completion ? 2 : 1
     const { f, atMs: startMs } = first
-    const [value, endMs] = [completion?.value ?? first.value, completion?.atMs ?? startMs]
+    const value = completion?.value ?? first.value
+    const endMs = completion?.atMs ?? startMs
     const cause = endedBy.get(f)
     const span = cause && spans.get(cause)
     if (cause && span) {

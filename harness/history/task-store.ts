@@ -68,7 +68,9 @@ export function taskStore(client: StoreClient, clock: Clock, calls: Call[]): Tas
     range,
     txn,
     get: async (key, options) => (await range({ key }, options)).kvs.map(({ value }) => decoded(value))[0],
-    put: async (key, value, options) => void (await write({ type: 'put', key, value }, options)),
+    put: async (key, value, options) => {
+      await write({ type: 'put', key, value }, options)
+    },
     delete: async (key, options) =>
       (await write({ type: 'delete', key }, options)).results.some(
         (result) => result.type === 'delete' && result.deleted > 0,
@@ -144,9 +146,8 @@ function operationText(operation: Operation): string {
     return `${verb} ${decoded(operation.key)}${operation.rangeEnd ? ` to ${decoded(operation.rangeEnd)}` : ''}`
   }
   const { compare, success, failure } = operation.request
-  const [then = '', otherwise] = [success, failure].map(
-    (branch) => branch.map(operationText).join(', ') || 'nothing',
-  )
+  const then = success.map(operationText).join(', ') || 'nothing'
+  const otherwise = failure.map(operationText).join(', ') || 'nothing'
   return compare.length === 0
     ? then
     : `if ${compare.map(compareText).join(' and ')} then ${then} else ${otherwise}`

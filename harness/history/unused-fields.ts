@@ -3,6 +3,7 @@
  * Most are notes such as `node`. A field whose name or value suggests that it changes the meaning of its
  * operation is doubtful.
  */
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import type { Fields, PairedEvents } from './jepsen-events.ts'
 import { readFunctions } from './jepsen-keys.ts'
 import { isAbsent } from './model-operation.ts'
@@ -48,17 +49,23 @@ export function withUnusedValues<
   File extends PairedEvents & { readonly unusedFields: ReadonlyMap<string, UnusedField> },
 >(file: File, inputFields: Readonly<Record<string, readonly string[]>>): File {
   const dropping = file.operations.find(({ input }) => {
-    const { type, value } = Object(input)
-    return !isAbsent(value) && inputFields[type]?.length === 0 && !readFunctions.has(type)
+    const { type, value } = propertiesOf(input)
+    return (
+      typeof type === 'string' &&
+      !isAbsent(value) &&
+      inputFields[type]?.length === 0 &&
+      !readFunctions.has(type)
+    )
   })
   if (!dropping) return file
   const suspicions: Readonly<Record<string, string>> = { delete: 'a key', increment: 'an amount' }
-  const field = { line: dropping.line ?? 1, suspicion: suspicions[Object(dropping.input).type] }
+  const field = { line: dropping.line ?? 1, suspicion: suspicions[String(propertiesOf(dropping.input).type)] }
   return { ...file, unusedFields: new Map(file.unusedFields).set('value', field) }
 }
 
 function suspicionOf(name: string, record: Fields, form: RecordForm): string | undefined {
-  const [word, value] = [name.toLowerCase().replace(/[-_?]/g, ''), record[name]]
+  const word = name.toLowerCase().replace(/[-_?]/g, '')
+  const value = record[name]
   if (keyNames.test(word) && isAbsent(record['key'])) return 'a key'
   const hasSucceeded = form === 'event' ? record['type'] === 'ok' : !isAbsent(record['returnMs'])
   if (valueNames.test(word) && form !== 'operation' && (hasSucceeded || record['type'] === 'invoke'))

@@ -1,4 +1,5 @@
 /** Compares the values of a user's history, and the states of a model, by turning them into text. */
+import { itemsIn } from '../../lib/platform/narrowing.ts'
 
 /** A value that contains itself also reaches this depth. */
 const depthMax = 1000
@@ -20,11 +21,11 @@ export function valueText(value: unknown, depth = 0): string {
   if (typeof value !== 'object' || value === null) return primitiveText(value ?? null)
   if (depth > depthMax) throw new RangeError('a value that contains itself cannot be compared')
   const inner = (item: unknown): string => valueText(item, depth + 1)
-  const items = (): string[] => Array.from(Object(value), inner)
+  const items = (): string[] => itemsIn(value).map(inner)
   const tag = Object.prototype.toString.call(value).slice('[object '.length, -1)
   if (tag === 'Array') return `[${items().join()}]`
   if (tag === 'Set' || tag === 'Map') return `${tag}[${items().sort().join()}]`
-  if (tag === 'ArrayBuffer') return inner(new Uint8Array(Object(value)))
+  if (tag === 'ArrayBuffer') return inner(new Uint8Array(value as ArrayBuffer)) // unsafe: the tag says so
   if (ArrayBuffer.isView(value) && tag !== 'DataView') return `${tag}[${items().join()}]`
   const json: unknown = 'toJSON' in value && typeof value.toJSON === 'function' ? value.toJSON() : null
   if (json !== null && json !== undefined) return inner(json)
@@ -44,7 +45,7 @@ export function exactText(value: unknown): string {
   if (typeof value !== 'object' || value === null) return Object.is(value, -0) ? '-0' : primitiveText(value)
   if (Array.isArray(value)) return `[${value.map(exactText).join()}]`
   const name = classOf(value)
-  if (name === 'Map' || name === 'Set') return `${name}${exactText(Array.from(Object(value)))}`
+  if (name === 'Map' || name === 'Set') return `${name}${exactText(itemsIn(value))}`
   if (name !== 'Object' || hasSymbolKeys(value))
     throw new RangeError(
       `without a stateKey, a state may hold only primitives, arrays, plain objects, Maps and Sets, found a ${name === 'Object' ? 'symbol' : name}`,

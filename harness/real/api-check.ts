@@ -239,7 +239,10 @@ class ApiCheck {
     const lag = await this.#waitFor(setUpMsMax, () =>
       isCaughtUp() ? undefined : 'the watch of the store is behind',
     )
-    if (lag) return void this.#doubts.push(lag)
+    if (lag) {
+      this.#doubts.push(lag)
+      return
+    }
     finish()
     this.#operations = this.#history.operations(this.#witness.objects)
   }

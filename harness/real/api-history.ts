@@ -29,7 +29,8 @@ export class ApiHistory {
     return {
       ...backend,
       get: async (collection, name, options) => {
-        const [key, callMs] = [`${collection.namespace}/${name}`, now()]
+        const key = `${collection.namespace}/${name}`
+        const callMs = now()
         const note = (found: readonly Entry[]): void => {
           if (!isConfigMap(collection) || options.resourceVersion) return
           const call = { client, callMs, returnMs: now() }

@@ -5,6 +5,7 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:f
 import { connect, createServer } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { messageOf } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 
 const ticksPerSecond = 100
 
@@ -70,12 +71,14 @@ export function start(command: Command): ChildProcess {
 /** Each program is a path, or a name on the PATH. @throws Error that names the missing programs */
 export function requirePrograms(...programs: readonly string[]): void {
   const directories = (process.env['PATH'] ?? '').split(':')
-  const missing = programs.flatMap((program) => {
-    if (program.includes('/')) return existsSync(program) ? [] : program
-    return directories.some((directory) => existsSync(`${directory}/${program}`))
-      ? []
-      : `${program} on the PATH`
-  })
+  const missing = programs
+    .map((program) => {
+      if (program.includes('/')) return existsSync(program) ? undefined : program
+      return directories.some((directory) => existsSync(`${directory}/${program}`))
+        ? undefined
+        : `${program} on the PATH`
+    })
+    .filter(isDefined)
   if (missing.length > 0) throw new Error(`cannot find ${missing.join(', ')}`)
 }
 

@@ -80,7 +80,9 @@ export class FaultPlayer {
     const attempt = async (title: string): Promise<string | undefined> => {
       if (signal.aborted) return undefined
       onSequence?.(title)
-      const onWait = (wanted: string): void => void (this.waitingFor = wanted)
+      const onWait = (wanted: string): void => {
+        this.waitingFor = wanted
+      }
       return new SequenceRun({ ...this.#parts, onChange, onWait }).play(sequence)
     }
     const hasTime = (): boolean => clock.monotonicMs() < lastStartMs
@@ -94,7 +96,8 @@ export class FaultPlayer {
   async #untilRecovered(next: Fault): Promise<void> {
     const { clock, signal, target, workload } = this.#parts
     const { operations } = workload.history()
-    const [from, endMs] = [operations.length, clock.monotonicMs() + recoveryMsMax]
+    const from = operations.length
+    const endMs = clock.monotonicMs() + recoveryMsMax
     this.waitingFor = 'a write to succeed'
     const isWriting = (): boolean => operations.slice(from).filter(isOk).some(hasWritten)
     for (; !signal.aborted && clock.monotonicMs() < endMs; await sleep(clock, pollMs))

@@ -6,6 +6,7 @@
 import fc from 'fast-check'
 import { singleFaults } from '../../lib/faults/arbitraries.ts'
 import type { FaultEffect, FaultKind, Schedule } from '../../lib/faults/fault.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type FaultFamily, kindsOf } from './families.ts'
 import type { Sequence } from './sequence-run.ts'
 import { sequences as allSequences } from './sequences.ts'
@@ -95,14 +96,16 @@ export function planFaults(options: {
       durationMs: durationOf(family),
     })),
   )
-  const random = Array.from({ length: Math.floor(restMs / slotMs) }).flatMap((_, slot) => {
-    const family = families[slot % families.length]
-    if (family === undefined) return []
-    const kinds = kindsOf[family].filter((kind) => members.length >= (membersMin[kind] ?? 1))
-    return fc
-      .tuple(faultAt(slot * slotMs, kinds), fc.constantFrom(shortMs, shortMs, overlappingMs))
-      .map(([fault, durationMs]) => ({ ...fault, durationMs: Math.min(durationMs, restMs - fault.atMs) }))
-  })
+  const random = Array.from({ length: Math.floor(restMs / slotMs) })
+    .map((_, slot) => {
+      const family = families[slot % families.length]
+      if (family === undefined) return undefined
+      const kinds = kindsOf[family].filter((kind) => members.length >= (membersMin[kind] ?? 1))
+      return fc
+        .tuple(faultAt(slot * slotMs, kinds), fc.constantFrom(shortMs, shortMs, overlappingMs))
+        .map(([fault, durationMs]) => ({ ...fault, durationMs: Math.min(durationMs, restMs - fault.atMs) }))
+    })
+    .filter(isDefined)
   const faults = fc.sample(fc.tuple(...first, ...random), { seed, numRuns: 1, unbiased: true }).flat()
   return {
     firstRound: faults.slice(0, first.length),

@@ -120,7 +120,9 @@ t.test('a check ends soon after a violation that only its history shows', { time
 
 t.test('a member that halts after the last fault is not awaited for a minute', { timeout }, async (t) => {
   const { verdict, history } = await check({}, (subject, { clock }) => {
-    clock.setTimer(1_000, () => void subject.act('kill', 'm1'))
+    clock.setTimer(1_000, () => {
+      void subject.act('kill', 'm1')
+    })
     return { ...subject, crashes: async () => (clock.monotonicMs() > 8_000 ? ['m1 exited'] : []) }
   })
   t.match(verdict.violations.map(({ message }) => message).join(), /m1 exited/)

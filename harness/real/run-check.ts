@@ -54,7 +54,8 @@ const logLinesMax = 40
 
 /** @throws CliError E_NOT_READY if some member does not follow a leader before the first fault */
 export async function runCheck(platform: CheckPlatform, subject: Subject, plan: CheckPlan): Promise<Run> {
-  const [zeroMs, zeroWallMs] = [platform.clock.monotonicMs(), platform.clock.wallMs()]
+  const zeroMs = platform.clock.monotonicMs()
+  const zeroWallMs = platform.clock.wallMs()
   const clock: Clock = { ...platform.clock, monotonicMs: () => platform.clock.monotonicMs() - zeroMs }
   const { members, electionsDir } = subject
   const sampler = new Sampler(clock, subject)

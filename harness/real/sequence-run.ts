@@ -80,7 +80,7 @@ export class SequenceRun {
     } finally {
       this.#parts.workload.isHeld = false
       const begun = await Promise.allSettled(this.#ends)
-      await Promise.all(begun.flatMap((end) => (end.status === 'fulfilled' ? end.value() : [])))
+      await Promise.all(begun.filter((end) => end.status === 'fulfilled').map((end) => end.value()))
     }
   }
 
@@ -233,7 +233,8 @@ export class SequenceRun {
     await Promise.all(this.members.map((member) => this.write(member)))
     await Promise.all(this.members.map((member) => sampler.sample(member)))
     return this.#until('all members to follow one leader', () => {
-      const [leaders, followers] = [sampler.inRole('leader'), sampler.inRole('follower').toSorted()]
+      const leaders = sampler.inRole('leader')
+      const followers = sampler.inRole('follower').toSorted()
       if (leaders.length !== 1 || followers.length < this.members.length - 1) return undefined
       const follower = pick(random, followers)
       const others = followers.filter((member) => member !== follower)

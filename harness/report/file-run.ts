@@ -2,6 +2,7 @@
  * Turns the check of a history file into a run, in the file's own terms: its indexes, lines and processes.
  */
 import { defined } from '../../lib/platform/assert.ts'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import type { Call } from '../../lib/trace/trace.ts'
 import { counted } from '../../lib/trace/wording.ts'
 import { isFromCatalog, shown, verdictOfModel } from '../checkers/check-model.ts'
@@ -32,7 +33,7 @@ export function notesOnFile(file: HistoryFile, name: string, model: AnyModel): s
   const initial = builtIn && shortText('initial' in builtIn ? builtIn.initial : builtIn.init())
   const restated = operations.filter(
     ({ input, restatedInput }) =>
-      builtIn && restatedInput && Object(restatedInput).type === Object(input).type,
+      builtIn && restatedInput && propertiesOf(restatedInput).type === propertiesOf(input).type,
   )
   const actions = nemesis.length > 0 ? `, and ${counted(nemesis.length, 'action')} of the nemesis` : ''
   return [
@@ -118,7 +119,7 @@ function callOf(operation: Operation, id: number, hasFailed: boolean, model: Any
   const input = (isFromCatalog(model) && operation.restatedInput) || operation.input
   const key = isAbsent(operation.key) ? undefined : String(operation.key)
   const outcome = hasFailed ? 'failed' : isAbsent(returnMs) ? 'unknown' : 'ok'
-  const { type, ...fields } = Object(input)
+  const { type, ...fields } = propertiesOf(input)
   const hasType = typeof type === 'string'
   const request = hasType ? [type, ...Object.values(fields).map(shortText)].join(' ') : shortText(input)
   // The model has not accepted the input of a failed operation.

@@ -3,6 +3,7 @@
  * transaction of reads and writes, `[[:r "a" "1"] [:w "b" nil]]`, as in Elle's rw-register test. An absent
  * key is nil. Revisions are left out, so another checker relies on nothing that the store claims about order.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { partitionsOf } from '../checkers/partition.ts'
 import { keysIn } from '../checkers/sorted.ts'
 import {
@@ -33,14 +34,15 @@ export function jepsenHistory(operations: readonly Operation[]): string {
       const isExpiry = success.some((step) => step.type === 'delete' && step.lease !== undefined)
       const branches = isExpiry ? success.map((step) => [step]) : [success, failure]
       const writes = branches.map((branch) => branch.flatMap((step) => writesOf(step, keys)))
-      return writes.flatMap((value) => (value.length > 0 ? linesOf({ ...operation }, value) : []))
+      return writes.filter((value) => value.length > 0).flatMap((value) => linesOf({ ...operation }, value))
     }),
   ])
   // Equal times count as concurrent. A process that has crashed in Jepsen's sense is never used again.
   lines.sort(
     (one, other) => one.atMs - other.atMs || Number(one.type !== 'invoke') - Number(other.type !== 'invoke'),
   )
-  const [processes, free] = [new Map<object, number>(), new Array<number>()]
+  const processes = new Map<object, number>()
+  const free = new Array<number>()
   let count = 0
   const text = lines.map(({ atMs, type, operation, value }, index) => {
     if (type === 'invoke') processes.set(operation, free.pop() ?? count++)
@@ -68,11 +70,13 @@ function linesOf(operation: Operation, value: readonly Micro[]): readonly Line[]
 }
 
 function observedBy({ request, outcome }: OkOperation, keys: readonly string[]): readonly Micro[] {
-  const guards = request.guards.flatMap((guard): readonly Micro[] => {
-    if (!outcome.succeeded) return []
-    if ('value' in guard) return [['r', guard.key, guard.value]]
-    return guard.modRevision === 0 ? [['r', guard.key, undefined]] : []
-  })
+  const guards = request.guards
+    .map((guard): Micro | undefined => {
+      if (!outcome.succeeded) return undefined
+      if ('value' in guard) return ['r', guard.key, guard.value]
+      return guard.modRevision === 0 ? ['r', guard.key, undefined] : undefined
+    })
+    .filter(isDefined)
   const effects = branchOf(request, outcome.succeeded).flatMap((step, index) => [
     ...readsOf(step, outcome.results[index], keys),
     ...writesOf(step, keys),

@@ -10,7 +10,8 @@ t.test("a Secret's changes are listed without its data, or kubectl's copy of it"
 })
 
 t.test('a long value is shown where it differs', async (t) => {
-  const [before, after] = ['1', '2'].map((end) => ({ data: { text: 'x'.repeat(1000) + end } }))
+  const before = { data: { text: 'x'.repeat(1000) + '1' } }
+  const after = { data: { text: 'x'.repeat(1000) + '2' } }
   t.match(differenceOf('ConfigMap', before, after).fields, [['data.text', /^…x{20}1"$/, /^…x{20}2"$/]])
 })
 

@@ -1,5 +1,6 @@
 /** Describes the changes of API objects for a trace, and finds those that a violation concerns. */
 import { fieldOf, isArray, isObject, valueAt } from '../../lib/api/meta/json.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { FieldChange, ObjectEvent } from '../../lib/trace/events.ts'
 import { type Change, involvedObjects, partsOf } from '../../lib/trace/objects.ts'
 import type { Finding } from '../../lib/trace/trace.ts'
@@ -24,10 +25,12 @@ export function differenceOf(
   after: unknown,
 ): Pick<ObjectEvent, 'verb' | 'fields'> {
   if (after === undefined) return { verb: 'removes', fields: [] }
-  const [old, now] = [new Map(leavesOf(before, '')), new Map(leavesOf(after, ''))]
+  const old = new Map(leavesOf(before, ''))
+  const now = new Map(leavesOf(after, ''))
   const paths = [...new Set([...now.keys(), ...old.keys()])].filter((path) => old.get(path) !== now.get(path))
   const fields = paths.slice(0, fieldsMax).map((path): FieldChange => {
-    const [from, to] = [old.get(path), now.get(path)]
+    const from = old.get(path)
+    const to = now.get(path)
     const show = (value: string | undefined): string | null => {
       if (value === undefined) return null
       return isSecret(kind, path) ? '(hidden)' : excerptOf(value, value === from ? to : from)
@@ -69,12 +72,14 @@ export function preconditionsOf(body: unknown): readonly string[] {
         (step) => fieldOf(step, 'op') === 'test' || fieldOf(step, 'path') === '/metadata/resourceVersion',
       )
       .map((step) => `a test of ${fieldOf(step, 'path')}`)
-  return ['uid', 'resourceVersion'].flatMap((field) => {
-    const value =
-      valueAt(body, ['metadata', field]) ??
-      valueAt(fieldOf(body, 'deleteOptions') ?? body, ['preconditions', field])
-    return value ? `${field} ${value}` : []
-  })
+  return ['uid', 'resourceVersion']
+    .map((field) => {
+      const value =
+        valueAt(body, ['metadata', field]) ??
+        valueAt(fieldOf(body, 'deleteOptions') ?? body, ['preconditions', field])
+      return value ? `${field} ${value}` : undefined
+    })
+    .filter(isDefined)
 }
 
 /** Whether `resource`, such as `ingresses`, is the usual plural of `kind`. */

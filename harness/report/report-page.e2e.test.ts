@@ -124,11 +124,9 @@ t.test("an application's page has every lost write, and its logs stay text", { t
     metadata: { name: 'db' },
     spec: { containers: [{ name: 'db', image: 'db' }] },
   })
-  const [history, stored, lost] = [
-    recorder(cluster, { runsDir: runs }),
-    new Array<string>(),
-    new Array<string>(),
-  ]
+  const history = recorder(cluster, { runsDir: runs })
+  const stored = new Array<string>()
+  const lost = new Array<string>()
   const write = (name: string) => () =>
     history.write(name, (value) => (name === 'a' ? stored : lost).push(value))
   await history.run(

@@ -1,5 +1,6 @@
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs'
 import t from 'tap'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { pick, type Random, seededRandom } from '../../lib/platform/random.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -27,7 +28,7 @@ function altered(value: unknown, random: Random): unknown {
   if (names.length === 0 || random.int(8) === 0)
     return pick(random, [[], [null], [-1], [1e99], ['x'], [[]], [{}], [[null]]])[0]
   const name = pick(random, names)
-  return Object.assign(Object(value), { [name]: altered(Object(value)[name], random) })
+  return Object.assign(propertiesOf(value), { [name]: altered(propertiesOf(value)[name], random) })
 }
 
 t.test('a replay and its history.edn give the verdict of the saved run', async (t) => {
@@ -46,7 +47,8 @@ t.test('a replay and its history.edn give the verdict of the saved run', async (
 })
 
 t.test('a damaged run is replayed or refused, and causes no other error', async (t) => {
-  const [root, random] = [t.testdir(), seededRandom(1n)]
+  const root = t.testdir()
+  const random = seededRandom(1n)
   const saved = [
     staleRun(),
     runOfHistory(registers(2)),

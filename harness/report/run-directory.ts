@@ -11,6 +11,7 @@
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Files } from '../../lib/platform/files.ts'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { judgedOperations } from '../checkers/serializable-reads.ts'
 import type { Run } from '../checkers/run.ts'
 import { jepsenHistory } from './jepsen-history.ts'
@@ -78,7 +79,7 @@ export function readRun(files: Files, directory: string): Run {
     ...run
   } = {
     ...parse('run.json', read('run.json'), (value) =>
-      Object(value).format === format ? runShape(value) : undefined,
+      propertiesOf(value).format === format ? runShape(value) : undefined,
     ),
   }
   if (found !== format)
@@ -88,15 +89,16 @@ export function readRun(files: Files, directory: string): Run {
   const list = (name: 'operations' | 'watches', shape: Shape) => {
     const items = read(`${name}.jsonl`)
       .split('\n')
-      .flatMap((line, at) =>
-        line.trim() === '' ? [] : [parse(`${name}.jsonl: line ${at + 1}`, line, shape)],
-      )
+      .map((line, index) => ({ line, place: `${name}.jsonl: line ${index + 1}` }))
+      .filter(({ line }) => line.trim() !== '')
+      .map(({ line, place }) => parse(place, line, shape))
     if (items.length === counts?.[name]) return items
     throw new RunDirectoryError(
       `${name}.jsonl: ${items.length} lines, where run.json counts ${JSON.stringify(counts?.[name])}`,
     )
   }
-  const [operations, watches] = [list('operations', operationShape), list('watches', watchShape)]
+  const operations = list('operations', operationShape)
+  const watches = list('watches', watchShape)
   const misplaced = operations.findIndex(({ id }, index) => id !== index)
   if (misplaced >= 0)
     throw new RunDirectoryError(`operations.jsonl: line ${misplaced + 1}: id must be ${misplaced}`)

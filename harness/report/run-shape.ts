@@ -1,4 +1,5 @@
 /** The fields of a saved run that its verdict depends on. Other fields pass, since releases add some. */
+import { itemsIn, propertiesOf } from '../../lib/platform/narrowing.ts'
 import { shortText } from '../history/model-operation.ts'
 
 /** Returns the path of the first wrong field, followed by what is wrong with it. */
@@ -28,7 +29,7 @@ function firstProblem(
   children: readonly (readonly [string | number, Shape])[],
 ): string | undefined {
   for (const [name, shape] of children) {
-    const problem = shape(Object(parent)[name])
+    const problem = shape(propertiesOf(parent)[name])
     if (problem) return `.${name}${problem}`
   }
   return undefined
@@ -44,12 +45,12 @@ const listOf =
     list(value) ??
     firstProblem(
       value,
-      Array.from(Object(value), (_, index) => [index, shape]),
+      itemsIn(value).map((_, index) => [index, shape]),
     )
 
 function byType(variants: Readonly<Record<string, Readonly<Record<string, Shape>>>>): Shape {
   const typed = fields({ type: oneOf(...Object.keys(variants)) })
-  return (value) => typed(value) ?? fields(variants[Object(value).type] ?? {})(value)
+  return (value) => typed(value) ?? fields(variants[String(propertiesOf(value).type)] ?? {})(value)
 }
 
 const keys = { key: text, isPrefix: optional(flag) }
@@ -63,7 +64,9 @@ const entry = fields({
   lease,
 })
 const guard: Shape = (value) =>
-  fields('value' in Object(value) ? { key: text, value: text } : { key: text, modRevision: number })(value)
+  fields('value' in propertiesOf(value) ? { key: text, value: text } : { key: text, modRevision: number })(
+    value,
+  )
 const get = { ...keys, limit: optional(number) }
 const steps = listOf(
   byType({ get, put: { key: text, value: text, lease, isBlind: optional(flag) }, delete: keys }),
@@ -97,8 +100,8 @@ const operationFields = fields({
 })
 
 export const operationShape: Shape = (value) => {
-  const { callMs, returnMs, outcome } = Object(value)
-  const isReversed = outcome?.type === 'ok' && returnMs < callMs
+  const { callMs, returnMs, outcome } = propertiesOf(value)
+  const isReversed = propertiesOf(outcome).type === 'ok' && Number(returnMs) < Number(callMs)
   return operationFields(value) ?? (isReversed ? '.returnMs must not be before callMs' : undefined)
 }
 

@@ -1,4 +1,5 @@
 /** Formats a run as text, for the terminal and the report. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { describeLoss, lossesOf } from '../../lib/trace/losses.ts'
 import { counted, duration, moment } from '../../lib/trace/wording.ts'
 import { periods } from '../checkers/coverage.ts'
@@ -113,7 +114,8 @@ export function findingsText(
 
 function operationLines(operations: readonly Operation[], ids: readonly number[]): readonly string[] {
   return ids
-    .flatMap((id) => operations[id] ?? [])
+    .map((id) => operations[id])
+    .filter(isDefined)
     .map((each) => `${seconds(each.callMs)} to ${seconds(each.returnMs)}  ${describeOperation(each)}`)
 }
 
@@ -137,9 +139,8 @@ export function clientTable({ verdict, history }: Run): readonly (readonly strin
     ...periods.map(
       (period) =>
         Object.entries(counts[period])
-          .flatMap(([outcome, count]) =>
-            count > 0 ? `${count} ${outcome === 'acknowledged' ? 'ok' : outcome}` : [],
-          )
+          .filter(([, count]) => count > 0)
+          .map(([outcome, count]) => `${count} ${outcome === 'acknowledged' ? 'ok' : outcome}`)
           .join(', ') || '-',
     ),
     ...(lost.length > 0

@@ -3,6 +3,7 @@ import { isPowerLoss } from '../../lib/faults/active/active-fault.ts'
 import { parseTarget } from '../../lib/faults/active/fault-target.ts'
 import type { Injection } from '../../lib/faults/fault.ts'
 import { linksOf } from '../../lib/faults/links.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { TraceEvent } from '../../lib/trace/events.ts'
 import { changesIn } from '../../lib/trace/objects.ts'
 import { messageLabel } from '../../lib/trace/raft-sentences.ts'
@@ -25,15 +26,16 @@ export function traceOf(run: Run): Trace {
   const recordedFromMs = new Map(
     events
       .toReversed()
-      .flatMap(({ type, process, atMs }) =>
-        type === 'raft' ? [[process, run.endMs === undefined ? atMs : 0]] : [],
-      ),
+      .filter(({ type }) => type === 'raft')
+      .map(({ process, atMs }) => [process, run.endMs === undefined ? atMs : 0]),
   )
-  const samples = run.samples.flatMap(({ member, ...sample }): TraceEvent | [] =>
-    sample.atMs >= (recordedFromMs.get(member) ?? Infinity)
-      ? []
-      : { ...sample, type: 'sample', process: member },
-  )
+  const samples = run.samples
+    .map(({ member, ...sample }): TraceEvent | undefined =>
+      sample.atMs >= (recordedFromMs.get(member) ?? Infinity)
+        ? undefined
+        : { ...sample, type: 'sample', process: member },
+    )
+    .filter(isDefined)
   const calls = [...run.history.operations.map(callOf), ...(run.calls ?? [])]
   return {
     events: [...events, ...samples].sort((a, b) => a.atMs - b.atMs),
@@ -129,9 +131,9 @@ function sidesOf(
   const members = [...new Set(turns.map(({ process }) => process))].sort(byName)
   const earlier = turns.filter(({ atMs }) => atMs <= startMs)
   if (earlier.length === 0 || earlier.some(({ state }) => state.voters.length !== members.length)) return ''
-  const far = linksOf({ ...fault, target }, { members, hosts: members }).flatMap(([from, to]) =>
-    from === target ? to : [],
-  )
+  const far = linksOf({ ...fault, target }, { members, hosts: members })
+    .filter(([from]) => from === target)
+    .map(([, to]) => to)
   return `; it separates ${listed(members.filter((name) => !far.includes(name)))} from ${listed(far)}`
 }
 

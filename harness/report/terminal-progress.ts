@@ -28,7 +28,8 @@ const simulations = { count: 0, spentMs: 0, shownMs: 0 }
 
 /** Prints whole lines, because the caller may print between two simulations. */
 export async function countingSimulation<T>(simulate: () => Promise<T>): Promise<T> {
-  const [clock, output] = [createNodeClock(), standardError()]
+  const clock = createNodeClock()
+  const output = standardError()
   const startMs = clock.monotonicMs()
   const result = await simulate()
   simulations.count += 1

@@ -28,7 +28,9 @@ const saveEveryMs = 10_000
 
 const { processes, files, clock, random } = createNodePlatform({ component: 'sim', logLevel: 'error' })
 const pathOf = (relative: string): string => decodeURIComponent(new URL(relative, import.meta.url).pathname)
-const print = (text: string): void => void process.stdout.write(text)
+const print = (text: string): void => {
+  process.stdout.write(text)
+}
 // A reader such as `head` may leave early. The verdict is then only in the exit code.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error
@@ -99,7 +101,9 @@ async function runAll(options: Options, tally: Tally, traces: Traces, build?: Fo
       'items' in work ? count / work.items.length : (clock.monotonicMs() - startMs) / work.timeMs
     if (!isListed) progress.update({ fraction, count, unit: 'seeds' })
   }
-  const onSecond = (outcome: SeedResult): void => void traces.second.set(keyOf(outcome), outcome.traceHash)
+  const onSecond = (outcome: SeedResult): void => {
+    traces.second.set(keyOf(outcome), outcome.traceHash)
+  }
   const keepsRuns = options.keepsRuns || options.printsLog
   const firstWork: readonly Batch['work'][] =
     'items' in work

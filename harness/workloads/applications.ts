@@ -201,9 +201,8 @@ export async function removeStuckRollouts(user: User): Promise<void> {
     kinds.flatMap((kind) =>
       user
         .all(kind)
-        .flatMap(({ metadata: { labels, name } }) =>
-          (labels?.['app'] ?? name).startsWith('stuck-') ? { kind, name } : [],
-        ),
+        .filter(({ metadata: { labels, name } }) => (labels?.['app'] ?? name).startsWith('stuck-'))
+        .map(({ metadata: { name } }) => ({ kind, name })),
     )
   for (let stuck = findStuck(); stuck.length > 0; stuck = findStuck()) {
     for (const { kind, name } of stuck) await user.delete(kind, name)

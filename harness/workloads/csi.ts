@@ -83,7 +83,8 @@ export const csiWorkload: Workload = {
     }),
     // As a kubelet does, this reports a volume as mounted until some time after its pod is gone.
     mount: verb({}, async (user) => {
-      const [claimName, nodeName] = ['csi-mounted', 'csi-1']
+      const claimName = 'csi-mounted'
+      const nodeName = 'csi-1'
       await user.create(nodes, nodeName, {
         spec: { taints: [{ key: 'example.com/reserved', effect: 'NoSchedule' }] },
       })

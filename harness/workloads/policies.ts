@@ -243,7 +243,8 @@ export const credentialsWorkload: Workload = {
       if (isReplaced) await user.create(serviceAccounts, name)
     }),
     'set-bootstrap-token': verb({ id: tokenIds, seconds: [2, 3600] }, async (user, { id, seconds }) => {
-      const [system, name] = [user.in('kube-system'), `bootstrap-token-${id}`]
+      const system = user.in('kube-system')
+      const name = `bootstrap-token-${id}`
       const expiration = formatTime(user.context.platform.clock.wallMs() + seconds * 1000)
       const texts = {
         'token-id': id,

@@ -8,6 +8,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { monotonicTimeOf, sleep } from '../../lib/platform/clock.ts'
 import { withAnySignal } from '../../lib/platform/async/signals.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import {
   type BackoffLimits,
   type BackoffState,
@@ -365,11 +366,13 @@ export class ContainerWorker implements ContainerWork {
 
 /** A container's own image and those of its image volumes. */
 function imagesOf(pod: Pod, container: Container): readonly Container[] {
-  const mounted = (pod.spec?.volumes ?? []).flatMap(({ name, image }) =>
-    image && container.volumeMounts?.some((mount) => mount.name === name)
-      ? [{ name: container.name, image: image.reference, imagePullPolicy: image.pullPolicy }]
-      : [],
-  )
+  const mounted = (pod.spec?.volumes ?? [])
+    .map(({ name, image }) =>
+      image && container.volumeMounts?.some((mount) => mount.name === name)
+        ? { name: container.name, image: image.reference, imagePullPolicy: image.pullPolicy }
+        : undefined,
+    )
+    .filter(isDefined)
   return [container, ...mounted]
 }
 

@@ -68,7 +68,8 @@ t.test('a private image on the node serves only pods with credentials that have 
 t.test('an image whose pull a crash interrupted is private until a pull succeeds', async (t) => {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'images', machine: world.machine('n1') })
-  const [name, owner] = ['example.com/app:1', ['secret', 'u', 'p']]
+  const name = 'example.com/app:1'
+  const owner = ['secret', 'u', 'p']
   const pulled = trusted<Image>({ id: 'sha256:a' })
   const find = async () => pulled
   void new PullRecords(platform, '/records').record(name, owner, () => new Promise(() => {}))

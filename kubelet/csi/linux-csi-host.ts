@@ -1,5 +1,6 @@
 /** The standard CSI directories under the kubelet's root: `plugins_registry`, `plugins` and `pods`. */
 import type { Files } from '../../lib/platform/files.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
 import { readState, writeDurableState } from '../state/state-files.ts'
 import type { CsiHost, Publication } from './csi-host.ts'
@@ -47,7 +48,8 @@ export class LinuxCsiHost implements CsiHost {
     return this.#files
       .list(this.#records)
       .filter((name) => name.endsWith('.json'))
-      .flatMap((name) => readState<Publication>(this.#files, `${this.#records}/${name}`) ?? [])
+      .map((name) => readState<Publication>(this.#files, `${this.#records}/${name}`))
+      .filter(isDefined)
   }
 
   save(publication: Publication): void {

@@ -10,6 +10,7 @@ import type { ApiClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Pod } from '../pods/pod.ts'
 import { readState, writeDurableState } from '../state/state-files.ts'
 import type { DeviceGrant, PreparedDevice } from './messages.ts'
@@ -100,18 +101,20 @@ export class ClaimedDevices {
 
   /** The prepared devices of the claims and requests that a container names. */
   claimsOf(pod: Pod, container: Container): readonly ContainerClaim[] {
-    return (container.resources?.claims ?? []).flatMap(({ name, request }) => {
-      const entry = pod.spec?.resourceClaims?.find((one) => one.name === name)
-      const claimName = entry && claimNameOf(pod, entry)
-      const use = this.#uses.find(
-        ({ podUid, claim }) => podUid === pod.metadata.uid && claim.name === claimName,
-      )
-      const devices = (use?.devices ?? []).filter(
-        ({ requestNames: served = [] }) =>
-          !request || served.length === 0 || served.some((one) => one.split('/')[0] === request),
-      )
-      return use && devices.length > 0 ? [{ name, request, claim: use.claim, devices }] : []
-    })
+    return (container.resources?.claims ?? [])
+      .map(({ name, request }) => {
+        const entry = pod.spec?.resourceClaims?.find((one) => one.name === name)
+        const claimName = entry && claimNameOf(pod, entry)
+        const use = this.#uses.find(
+          ({ podUid, claim }) => podUid === pod.metadata.uid && claim.name === claimName,
+        )
+        const devices = (use?.devices ?? []).filter(
+          ({ requestNames: served = [] }) =>
+            !request || served.length === 0 || served.some((one) => one.split('/')[0] === request),
+        )
+        return use && devices.length > 0 ? { name, request, claim: use.claim, devices } : undefined
+      })
+      .filter(isDefined)
   }
 
   grantOf(pod: Pod, container: Container): DeviceGrant {

@@ -6,6 +6,7 @@
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import { pollingClock, sleep } from '../../lib/platform/clock.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { removeUnusedImages } from '../images/image-gc.ts'
 import type { PodManager } from '../pods/pod-manager.ts'
 import { isCriticalPod } from '../pods/pod-model.ts'
@@ -61,11 +62,13 @@ export class EvictionManager {
 
   states(): readonly PressureState[] {
     const nowMs = this.#context.platform.clock.monotonicMs()
-    return [...this.#seen].flatMap(([pressure, { resource, atMs }]) => {
-      const leftMs = atMs + transitionMs - nowMs
-      const isOver = !this.#shortages.some((one) => one.pressure === pressure)
-      return leftMs > 0 ? { pressure, resource, endsInMs: isOver ? leftMs : undefined } : []
-    })
+    return [...this.#seen]
+      .map(([pressure, { resource, atMs }]) => {
+        const leftMs = atMs + transitionMs - nowMs
+        const isOver = !this.#shortages.some((one) => one.pressure === pressure)
+        return leftMs > 0 ? { pressure, resource, endsInMs: isOver ? leftMs : undefined } : undefined
+      })
+      .filter(isDefined)
   }
 
   /** Synchronizes every ten seconds until the signal aborts. */
@@ -119,7 +122,7 @@ export class EvictionManager {
     // Wait only for this manager's own evictions. A pod that is being deleted may have hours of grace left,
     // so it remains a candidate.
     const nowMs = platform.clock.monotonicMs()
-    const evictionTimes = workers.flatMap((worker) => this.#evictedAtMs.get(worker) ?? [])
+    const evictionTimes = workers.map((worker) => this.#evictedAtMs.get(worker)).filter(isDefined)
     if (evictionTimes.some((atMs) => nowMs - atMs < cleanupTimeoutMs)) return
     const used: RankedPod[] = []
     for (const worker of workers.filter((candidate) => !this.#evictedAtMs.has(candidate)))

@@ -3,6 +3,7 @@
  * Source: kubelet `eviction/helpers.go`, `eviction/types.go`; the defaults are KubeletConfiguration's.
  */
 import { parseQuantity, toWhole } from '../../lib/api/meta/quantity.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { MachineUsage } from '../host/node-host.ts'
 import { lookupTable } from '../../lib/platform/encoding/lookup-table.ts'
 
@@ -84,12 +85,16 @@ export function shortagesOf(
   usage: MachineUsage,
   memoryBytes: number,
 ): readonly Shortage[] {
-  return thresholds.flatMap(({ signal, minimum, text }) => {
-    const known = signals[signal]
-    if (known === undefined) return []
-    const { left, total } = known.of(usage, memoryBytes)
-    const amount = 'share' in minimum ? total * minimum.share : minimum.amount
-    const { resource } = known
-    return left < amount ? [{ resource, pressure: pressures[resource], signal, threshold: text, left }] : []
-  })
+  return thresholds
+    .map(({ signal, minimum, text }) => {
+      const known = signals[signal]
+      if (known === undefined) return undefined
+      const { left, total } = known.of(usage, memoryBytes)
+      const amount = 'share' in minimum ? total * minimum.share : minimum.amount
+      const { resource } = known
+      return left < amount
+        ? { resource, pressure: pressures[resource], signal, threshold: text, left }
+        : undefined
+    })
+    .filter(isDefined)
 }

@@ -1,6 +1,7 @@
 /** A node host that uses the built-in runtime: runc, overlayfs, CNI plugins and volumes on disk. */
 import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import type { Files } from '../../lib/platform/files.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import {
   cniDirectories,
@@ -223,15 +224,23 @@ export function createFileCheckpoints(
   const saved = new Map<string, string>()
   const markerOf = (uid: string): string => `${directory}/${uid}.json.evicted`
   const uids = (): readonly string[] => [
-    ...new Set(files.list(directory).flatMap((name) => /^(.+?)\.json/.exec(name)?.[1] ?? [])),
+    ...new Set(
+      files
+        .list(directory)
+        .map((name) => /^(.+?)\.json/.exec(name)?.[1])
+        .filter(isDefined),
+    ),
   ]
   return {
     list: async () => uids().filter(isPodUid),
     load: async () =>
-      uids().flatMap((uid) => {
-        const pod = readState<Pod>(files, `${directory}/${uid}.json`) ?? readState<Pod>(files, markerOf(uid))
-        return pod?.metadata?.uid === uid ? pod : []
-      }),
+      uids()
+        .map((uid) => {
+          const pod =
+            readState<Pod>(files, `${directory}/${uid}.json`) ?? readState<Pod>(files, markerOf(uid))
+          return pod?.metadata?.uid === uid ? pod : undefined
+        })
+        .filter(isDefined),
     // The checkpoint is renamed to the marker, because a rename needs no free block and no inode.
     markEvicted: async (uid) => {
       if (files.exists(`${directory}/${uid}.json`)) files.rename(`${directory}/${uid}.json`, markerOf(uid))

@@ -68,10 +68,8 @@ function providerAt(value: unknown, at: string): CredentialProvider {
 }
 
 function tokenAt(value: unknown, at: string): TokenAttributes {
-  const [required, optional] = [
-    'requiredServiceAccountAnnotationKeys',
-    'optionalServiceAccountAnnotationKeys',
-  ]
+  const required = 'requiredServiceAccountAnnotationKeys'
+  const optional = 'optionalServiceAccountAnnotationKeys'
   const fields = objectAt(value, at, [
     'serviceAccountTokenAudience',
     'cacheType',

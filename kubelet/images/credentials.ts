@@ -6,6 +6,7 @@
  * Source: kubelet `pkg/credentialprovider/keyring.go`, `config.go`.
  */
 import type { Secret } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { RegistryCredentials } from './image-service.ts'
 import type { ImageReference } from './reference.ts'
 import { fromBase64 } from '../../lib/platform/encoding/base64.ts'
@@ -66,14 +67,16 @@ function loginsIn({ data }: Pick<Secret, 'data'>): readonly Login[] {
 }
 
 function loginsOf(entries: unknown): readonly Login[] {
-  return Object.entries(record(entries)).flatMap(([key, value]) => {
-    const credentials = credentialsOf(fieldsOf(value))
-    const scope = key
-      .replace(/^https?:\/\//, '')
-      .replace(/^([^/]*)\/v[12](?=\/|$)/, '$1')
-      .replace(/\/$/, '')
-    return credentials === undefined ? [] : [{ scope, credentials }]
-  })
+  return Object.entries(record(entries))
+    .map(([key, value]) => {
+      const credentials = credentialsOf(fieldsOf(value))
+      const scope = key
+        .replace(/^https?:\/\//, '')
+        .replace(/^([^/]*)\/v[12](?=\/|$)/, '$1')
+        .replace(/\/$/, '')
+      return credentials === undefined ? undefined : { scope, credentials }
+    })
+    .filter(isDefined)
 }
 
 function credentialsOf(login: Readonly<Record<string, unknown>>): RegistryCredentials | undefined {
@@ -96,7 +99,8 @@ export function isInScope(
   if (registry === 'docker.io' && (host === 'index.docker.io' || host === 'registry-1.docker.io')) return true
   const [wanted = '', wantedPort] = host.split(':')
   const [found = '', foundPort] = registry.split(':')
-  const [patterns, labels] = [wanted.split('.'), found.split('.')]
+  const patterns = wanted.split('.')
+  const labels = found.split('.')
   return (
     wantedPort === foundPort &&
     patterns.length === labels.length &&

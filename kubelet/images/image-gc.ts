@@ -9,6 +9,7 @@
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, pollingClock, sleep } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { parseThresholds, thresholdsDefault } from '../eviction/thresholds.ts'
 import type { MachineUsage, NodeHost } from '../host/node-host.ts'
 import type { ImageSummary } from './image-service.ts'
@@ -62,9 +63,13 @@ export class ImageCollector {
   #order: readonly string[] = []
 
   constructor(log: Log, host: ImageHost & Pick<NodeHost, 'usage'>, evictionHard = thresholdsDefault) {
-    const shares = parseThresholds(evictionHard).flatMap(({ signal, minimum }) =>
-      signal.endsWith('fs.available') && 'share' in minimum && minimum.share > 0 ? [minimum.share] : [],
-    )
+    const shares = parseThresholds(evictionHard)
+      .map(({ signal, minimum }) =>
+        signal.endsWith('fs.available') && 'share' in minimum && minimum.share > 0
+          ? minimum.share
+          : undefined,
+      )
+      .filter(isDefined)
     this.#freeShareMin =
       shares.length === 0 ? freeShareDefault : Math.min(freeShareDefault, 3 * Math.max(...shares))
     this.#log = log
@@ -74,9 +79,10 @@ export class ImageCollector {
   /** An image survives the first round that sees it, because the pod that pulled it may not have started. */
   async collect(): Promise<void> {
     const host = this.#host
-    const [images, usedIds] = [await host.images.list(), await usedImageIds(host)]
+    const images = await host.images.list()
+    const usedIds = await usedImageIds(host)
     const byId = new Map(removable(images, usedIds).map((image) => [image.id, image]))
-    const idle = this.#order.flatMap((id) => byId.get(id) ?? [])
+    const idle = this.#order.map((id) => byId.get(id)).filter(isDefined)
     this.#order = [...new Set([...idle.map(({ id }) => id), ...byId.keys(), ...usedIds])]
     if (freeShare(await host.usage()) > this.#freeShareMin) return
     await removeUntil(

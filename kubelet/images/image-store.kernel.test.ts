@@ -79,7 +79,8 @@ t.test('the same content gives the same image on every machine, and shares its l
     await loadImages(platform, config, { path: `${directory}/${name}` })
   }
   const store = openImageStore(platform, config)
-  const [one, two] = [await store.find('skedia.local/one:1'), await store.find('skedia.local/two:1')]
+  const one = await store.find('skedia.local/one:1')
+  const two = await store.find('skedia.local/two:1')
   t.equal(one?.id, two?.id)
   t.same(files.list(`${config.directory}/layers`).length, 1)
 })
@@ -140,7 +141,8 @@ t.test('removing an image deletes only its unshared layers', async (t) => {
 
 t.test('temporary files are collected although their pid belongs to another process now', async (t) => {
   const { config } = setUp(t)
-  const [tmp, hex] = [`${config.directory}/tmp`, 'a'.repeat(64)]
+  const tmp = `${config.directory}/tmp`
+  const hex = 'a'.repeat(64)
   const nameOf = (pid: number, ticksLater: number, rest: string) =>
     `${pid}-${(processes.find(pid)?.startTicks ?? 0) + ticksLater}-${rest}`
   const inUse = [nameOf(process.ppid, 0, '1'), `${process.ppid}-2`]

@@ -139,7 +139,9 @@ export class ImageStore implements ImageService {
   async remove(id: string): Promise<boolean> {
     const image = this.#image(id)
     if (image === undefined) return true
-    const used = new Set((await this.list()).flatMap((other) => (other.id === id ? [] : other.layers)))
+    const used = new Set(
+      (await this.list()).filter((other) => other.id !== id).flatMap((other) => other.layers),
+    )
     const own = image.layers.filter((layer) => !used.has(layer))
     if (own.some((layer) => this.#isMounted(layer))) return false
     for (const name of [...image.names, ...image.digests]) this.#files.remove(this.#namePath(name))
@@ -299,7 +301,8 @@ export class ImageStore implements ImageService {
     const isStored = (): boolean => this.#isSynced(layer)
     // A layer of an earlier release is trusted if the record that was written after it is intact.
     if (isStored() || (await this.list()).some((image) => image.layers.includes(layer))) return
-    const [directory, hex] = [`${this.#options.directory}/tmp`, digest.slice('sha256:'.length)]
+    const directory = `${this.#options.directory}/tmp`
+    const hex = digest.slice('sha256:'.length)
     const path = `${directory}/${this.#prefix}${hex}`
     const store = async (): Promise<void> => {
       if (isStored()) return

@@ -47,7 +47,9 @@ t.test("a whiteout hides what lower layers have, and keeps the layer's own entry
 
 t.test('no mode depends on the umask', async (t) => {
   const umask = process.umask(0o077)
-  t.teardown(() => void process.umask(umask))
+  t.teardown(() => {
+    process.umask(umask)
+  })
   const layer = await layerOf(t.testdir(), [{ name: 'usr/bin/app', mode: 0o755 }])
   await unpackLayer(platform, layer)
   for (const path of ['', 'usr', 'usr/bin', 'usr/bin/app'])

@@ -75,7 +75,8 @@ export class PullRecords {
   }
 
   #read(imageId: string): readonly string[] {
-    const [{ files }, path] = [this.#platform, this.#pathOf(imageId)]
+    const { files } = this.#platform
+    const path = this.#pathOf(imageId)
     return files.exists(path) ? files.readText(path).split('\n') : []
   }
 

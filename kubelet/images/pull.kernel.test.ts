@@ -79,8 +79,12 @@ proxy.on('connect', (request, socket) => {
   else socket.write('HTTP/1.1 200 OK\r\n\r\n', () => registry.emit('connection', socket))
 })
 await once(proxy.listen(0, '127.0.0.1'), 'listening')
-t.teardown(() => void proxy.close())
-t.beforeEach(() => void requests.splice(0))
+t.teardown(() => {
+  proxy.close()
+})
+t.beforeEach(() => {
+  requests.splice(0)
+})
 const address = proxy.address()
 assert(typeof address === 'object' && address !== null, 'the proxy has no address')
 const proxyHost = `127.0.0.1:${address.port}`

@@ -73,7 +73,11 @@ async function registryWith(respond: Responder, mirrors: Readonly<Record<string,
   const warnings: unknown[] = []
   const registry = createRegistry({
     ...platform,
-    log: { warn: (_, fields) => void warnings.push(fields) },
+    log: {
+      warn: (_, fields) => {
+        warnings.push(fields)
+      },
+    },
     crypto,
     architecture: 'amd64',
     mirrors,

@@ -467,7 +467,7 @@ class Session {
     basic: string | undefined,
     signal: AbortSignal,
   ): Promise<HttpClientResponse> {
-    for (let [url, redirects] = [realm, 0]; ; redirects += 1) {
+    for (let url = realm, redirects = 0; ; redirects += 1) {
       const isTrusted = [realm.origin, `https://${realm.host}`].includes(url.origin)
       const headers = { 'user-agent': 'skedia', ...(basic && isTrusted && { authorization: basic }) }
       const response = await this.#send({ method: 'GET', url: url.href, headers, signal })

@@ -13,6 +13,7 @@ import { canonicalPath } from '../../lib/platform/host/canonical-path.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { isMountPoint, mountPointsUnder, unmountUnder } from '../../lib/platform/host/mounts.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type Network, NetworkError } from '../../lib/platform/network.ts'
 import { ProcessError, type Processes } from '../../lib/platform/processes.ts'
 import { isContainerId } from '../state/ids.ts'
@@ -241,7 +242,9 @@ class CniNetwork implements PodNetwork {
     return allocateHostId(
       subuid,
       id,
-      this.#readAll().flatMap(({ hostId }) => hostId ?? []),
+      this.#readAll()
+        .map(({ hostId }) => hostId)
+        .filter(isDefined),
     )
   }
 

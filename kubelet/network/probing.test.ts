@@ -39,7 +39,9 @@ t.test('an HTTP probe takes the status of a server that breaks the rules', async
   for (const [name, text] of Object.entries(responses)) {
     const listener = await network.listenBytes({
       address,
-      onConnection: (connection) => void connection.write(new TextEncoder().encode(text)),
+      onConnection: (connection) => {
+        void connection.write(new TextEncoder().encode(text))
+      },
     })
     const request = {
       url: `http://127.0.0.1:${listener.address.port}/`,
@@ -56,7 +58,9 @@ t.test('a redirect to another host is not followed, and its body is kept for the
   const text = 'HTTP/1.1 302 Found\r\nLocation: http://127.0.0.2:1/\r\nContent-Length: 5\r\n\r\nFound'
   const listener = await network.listenBytes({
     address,
-    onConnection: (connection) => void connection.write(new TextEncoder().encode(text)),
+    onConnection: (connection) => {
+      void connection.write(new TextEncoder().encode(text))
+    },
   })
   t.teardown(() => listener.close())
   const request = {

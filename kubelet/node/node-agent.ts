@@ -108,7 +108,8 @@ export class NodeAgent {
   start(): void {
     const { tasks, platform } = this.#options
     const { clock } = platform
-    const [polling, liveness] = [pollingClock(clock), livenessClock(clock)]
+    const polling = pollingClock(clock)
+    const liveness = livenessClock(clock)
     tasks.run('node status', (signal) =>
       this.#repeat('node status', polling, signal, async () => {
         this.#statusChanged = new AbortController()

@@ -45,9 +45,9 @@ export function capacityOf(config: KubeletConfig, facts: MachineFacts): Resource
 
 /** The capacity, with the huge pages subtracted from memory. */
 export function allocatableOf(capacity: ResourceMap): ResourceMap {
-  const hugePages = Object.entries(capacity).flatMap(([name, text]) =>
-    isHugePageResource(name) && text !== '0' ? [parseQuantity(text)] : [],
-  )
+  const hugePages = Object.entries(capacity)
+    .filter(([name, text]) => isHugePageResource(name) && text !== '0')
+    .map(([, text]) => parseQuantity(text))
   if (hugePages.length === 0) return capacity
   const left = hugePages.reduce(subtractQuantities, parseQuantity(capacity['memory'] ?? '0'))
   return {

@@ -65,7 +65,8 @@ export function podGroup(
       all.every(({ resources }) => parseQuantity(resources?.limits?.[name] ?? 0).nano > 0n)
     return isLimited ? limits.get(name) : undefined
   }
-  const [cpu, memory] = [limitOf('cpu'), limitOf('memory')]
+  const cpu = limitOf('cpu')
+  const memory = limitOf('memory')
   return {
     path: podGroupPath(pod),
     resources: {

@@ -1,6 +1,7 @@
 /** Object references for pod events, and the events derived from status changes. Pure. */
 import { findCondition } from '../../lib/api/meta/conditions.ts'
 import type { Container, ContainerStatus, ObjectReference, PodStatus } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { allContainersOf, ephemeralContainersOf, initContainersOf } from './pod-model.ts'
 import type { Pod } from './pod.ts'
 
@@ -25,26 +26,30 @@ export function referenceTo(pod: Pod, container?: Container): ObjectReference {
   }
 }
 
+interface BackoffEvent {
+  readonly container: Container
+  readonly type: 'Normal' | 'Warning'
+  readonly message: string
+}
+
 /** The containers that have just entered a backoff, with the messages of their BackOff events. */
 export function newBackoffs(
   pod: Pod,
   before: PodStatus | undefined,
   after: PodStatus,
-): readonly {
-  readonly container: Container
-  readonly type: 'Normal' | 'Warning'
-  readonly message: string
-}[] {
+): readonly BackoffEvent[] {
   const { namespace, name, uid } = pod.metadata
-  return allContainersOf(pod).flatMap((container): ReturnType<typeof newBackoffs> => {
-    const reason = waitingReasonOf(after, container.name)
-    if (reason === waitingReasonOf(before, container.name)) return []
-    if (reason === 'ImagePullBackOff')
-      return [{ container, type: 'Normal', message: `Back-off pulling image "${container.image}"` }]
-    if (reason !== 'CrashLoopBackOff') return []
-    const message = `Back-off restarting failed container ${container.name} in pod ${name}_${namespace}(${uid})`
-    return [{ container, type: 'Warning', message }]
-  })
+  return allContainersOf(pod)
+    .map((container): BackoffEvent | undefined => {
+      const reason = waitingReasonOf(after, container.name)
+      if (reason === waitingReasonOf(before, container.name)) return undefined
+      if (reason === 'ImagePullBackOff')
+        return { container, type: 'Normal', message: `Back-off pulling image "${container.image}"` }
+      if (reason !== 'CrashLoopBackOff') return undefined
+      const message = `Back-off restarting failed container ${container.name} in pod ${name}_${namespace}(${uid})`
+      return { container, type: 'Warning', message }
+    })
+    .filter(isDefined)
 }
 
 /** The events for the changes of a pod's resize conditions. */

@@ -9,6 +9,7 @@
 import { findCondition, setCondition } from '../../lib/api/meta/conditions.ts'
 import type { PodCondition, PodStatus } from '../../lib/api/types.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { containerStatusOf } from '../containers/container-status.ts'
 import {
   allContainersOf,
@@ -294,13 +295,15 @@ function containersReadyOf({ pod, observed, phase }: WithPhase): PodCondition {
 function readyOf({ pod, phase }: WithPhase, containersReady: PodCondition): PodCondition {
   if (containersReady.status !== 'True') return { ...containersReady, type: 'Ready' }
   const gates = pod.spec?.readinessGates ?? []
-  const missing = gates.flatMap(({ conditionType }) => {
-    const status = findCondition(pod.status?.conditions, conditionType)?.status
-    if (status === 'True') return []
-    return status === undefined
-      ? `corresponding condition of pod readiness gate "${conditionType}" does not exist.`
-      : `the status of pod readiness gate "${conditionType}" is not "True", but ${status}`
-  })
+  const missing = gates
+    .map(({ conditionType }) => {
+      const status = findCondition(pod.status?.conditions, conditionType)?.status
+      if (status === 'True') return undefined
+      return status === undefined
+        ? `corresponding condition of pod readiness gate "${conditionType}" does not exist.`
+        : `the status of pod readiness gate "${conditionType}" is not "True", but ${status}`
+    })
+    .filter(isDefined)
   if (missing.length === 0 || isTerminal(phase)) return { type: 'Ready', status: 'True' }
   return {
     type: 'Ready',

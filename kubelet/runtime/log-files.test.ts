@@ -11,12 +11,18 @@ const files = createNodeFiles()
 async function followedLog(t: Test) {
   const path = `${t.testdir()}/0.log`
   const warnings: unknown[] = []
-  let [notify, hasExited] = [() => {}, false]
+  let notify = () => {}
+  let hasExited = false
   const watch: typeof files.watch = (_, onChange) => {
     notify = onChange
     return { close: () => {} }
   }
-  const log = { ...silentLog, warn: (_: string, fields: unknown) => void warnings.push(fields) }
+  const log = {
+    ...silentLog,
+    warn: (_: string, fields: unknown) => {
+      warnings.push(fields)
+    },
+  }
   const reader: LogReader = {
     openLog: (id, onChange) => openLogFiles({ files: { ...files, watch }, log }, id, onChange),
     state: async () => ({ state: hasExited ? 'exited' : 'running' }),

@@ -200,7 +200,8 @@ function sharing(node: RealNode): void {
 function devices(node: RealNode): void {
   void t.test("a container has its plugin's device, its block volume and its huge pages", async (t) => {
     // Major 60 is reserved for local use, so these devices have no driver.
-    const [char, block] = [`${node.dir}/char`, `${node.dir}/block`]
+    const char = `${node.dir}/char`
+    const block = `${node.dir}/block`
     await node.shell(`mknod ${char} c 60 1; mknod ${block} b 60 2`)
     const devices = [{ hostPath: char, containerPath: '/dev/dongle', permissions: 'r' }]
     const plugin = new TestDevicePlugin(node.platform.network, `${node.machine.rootDir}/device-plugins`, {

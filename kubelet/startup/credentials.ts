@@ -59,7 +59,8 @@ export async function bootstrapKubeconfig(
     }
   }
   const { server, tls } = access.context
-  const [name, pem] = ['default', pemPath(flags)]
+  const name = 'default'
+  const pem = pemPath(flags)
   const kubeconfig = {
     apiVersion: 'v1',
     kind: 'Config',
@@ -97,7 +98,8 @@ export function openRotatingClient(
   const tasks = new TaskGroup(report)
   tasks.run('rotate the client certificate', async (signal) => {
     while (tls.certificate !== undefined) {
-      const [fromMs, untilMs] = [notBeforeMs(tls.certificate), expiryMs(tls.certificate)]
+      const fromMs = notBeforeMs(tls.certificate)
+      const untilMs = expiryMs(tls.certificate)
       ttl.set((untilMs - clock.wallMs()) / 1000)
       try {
         if (clock.wallMs() >= fromMs + (untilMs - fromMs) * renewalFraction) {

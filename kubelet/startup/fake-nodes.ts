@@ -46,7 +46,8 @@ export async function startFakeNodes(
   })
   const shared = platform.files.exists(`${flags.kubeconfig}/fake.kubeconfig`) ? await read('fake') : undefined
   const connections: HttpClient[] = []
-  const [starting, sharedInFlight] = [new Semaphore(startsMax), new Semaphore(requestsMax)]
+  const starting = new Semaphore(startsMax)
+  const sharedInFlight = new Semaphore(requestsMax)
   const reading = new Semaphore(watchReadsMax)
   const nextTurn = (): Promise<void> => reading.run(() => sleep(platform.clock, 0))
   const connect = async (index: number): Promise<Pick<KubeletConfig, 'client' | 'serverTls'>> => {
@@ -111,7 +112,8 @@ function impersonating(http: HttpClient, nodeName: string): HttpClient {
 
 /** Resolves when the node has registered, or after two seconds. */
 async function startNode(platform: Platform, index: number, config: KubeletConfig): Promise<Component> {
-  const [own, nodeName] = [platformOf(platform, index), nameOf(index)]
+  const own = platformOf(platform, index)
+  const nodeName = nameOf(index)
   const podCidr = `10.${200 + Math.floor(index / 256)}.${index % 256}.0/24`
   const running = await startKubelet(
     own,

@@ -168,7 +168,9 @@ export async function resolveKubeletFlags(
     // A CRI runtime assigns pod IPs itself.
     '--pod-cidr': flags.podCidr || flags.containerRuntimeEndpoint,
   }
-  const missing = Object.entries(required).flatMap(([flag, value]) => (value ? [] : [flag]))
+  const missing = Object.entries(required)
+    .filter(([, value]) => !value)
+    .map(([flag]) => flag)
   if (missing.length > 0)
     throw usageError('skedia kubelet: required option not specified', missing.join(', '))
   const { gates } = featuresOf(flags)

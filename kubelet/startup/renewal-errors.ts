@@ -9,7 +9,8 @@ export type CertificateUse = 'client' | 'server'
 /** Ignores a certificate that is not a node's, such as `n1` or `n1-server`. */
 export function countRenewalError(files: Files, nodesDir: string, certificate: string): void {
   const node = certificate.replace(/-server$/, '')
-  const [rootDir, use] = [`${nodesDir}/${node}`, node === certificate ? 'client' : 'server'] as const
+  const rootDir = `${nodesDir}/${node}`
+  const use = node === certificate ? 'client' : 'server'
   if (files.exists(rootDir))
     files.write(pathOf(rootDir, use), String(readRenewalErrors(files, rootDir, use) + 1))
 }

@@ -30,9 +30,9 @@ export class Cleanups {
 
   /** The cleanups that keep failing, as sentences. */
   failures(): readonly string[] {
-    return [...this.#pending].flatMap(([subject, error]) =>
-      error === undefined ? [] : `cannot clean up ${subject}: ${error}`,
-    )
+    return [...this.#pending]
+      .filter(([, error]) => error !== undefined)
+      .map(([subject, error]) => `cannot clean up ${subject}: ${error}`)
   }
 
   /** Runs `work`, which must be idempotent, until it succeeds. Does nothing if `subject` is pending. */

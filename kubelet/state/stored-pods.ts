@@ -3,6 +3,7 @@
  */
 import { sleep } from '../../lib/platform/clock.ts'
 import { FilesError } from '../../lib/platform/files.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { StoredSandbox } from '../network/cni-network.ts'
 import { readContainer, type StoredProcess } from '../runtime/oci/container-directory.ts'
@@ -31,9 +32,12 @@ const pollMs = 5
 export function readStoredPods({ files, processes }: Host, rootDir: string): readonly StoredPod[] {
   const pathsIn = (path: string) =>
     files.exists(path) ? files.list(path).map((name) => `${path}/${name}`) : []
-  const containers = pathsIn(`${rootDir}/containers`).flatMap((path) => readContainer(files, path) ?? [])
+  const containers = pathsIn(`${rootDir}/containers`)
+    .map((path) => readContainer(files, path))
+    .filter(isDefined)
   return pathsIn(`${rootDir}/sandboxes`)
-    .flatMap((path) => (path.endsWith('.json') ? (readState<StoredSandbox>(files, path) ?? []) : []))
+    .map((path) => (path.endsWith('.json') ? readState<StoredSandbox>(files, path) : undefined))
+    .filter(isDefined)
     .sort((one, other) => one.createdAtMs - other.createdAtMs)
     .map(({ request, createdAtMs, ip, otherIp = '' }) => ({
       uid: request.podUid,
@@ -43,11 +47,12 @@ export function readStoredPods({ files, processes }: Host, rootDir: string): rea
       addresses: [ip, otherIp].filter((address) => address !== ''),
       networkPath: `${rootDir}/sandboxes/${request.id}.net`,
       containers: containers
-        .flatMap(({ record, process }) =>
+        .map(({ record, process }) =>
           process && record.owner.sandboxId === request.id
             ? { ...process, directory: `${rootDir}/containers/${record.id}` }
-            : [],
+            : undefined,
         )
+        .filter(isDefined)
         .filter(({ pid, pidStartTicks }) => processes.find(pid)?.startTicks === pidStartTicks),
     }))
 }
@@ -115,17 +120,20 @@ function markFrozen({ files }: Host, directory: string, isMarked: boolean): void
  * namespace, such as the commands of `kubectl exec`. Oldest first.
  */
 function processesOf({ files, processes }: Host, containers: readonly StoredProcess[]): readonly number[] {
-  const table = files.list('/proc').flatMap((name) => {
-    const pid = Number(name)
-    const startTicks = pid > 0 ? processes.find(pid)?.startTicks : undefined
-    if (startTicks === undefined) return []
-    try {
-      const parent = Number(/^PPid:\s*(\d+)/m.exec(files.readText(`/proc/${pid}/status`))?.[1])
-      return { pid, startTicks, parent, namespace: files.readLink(`/proc/${pid}/ns/pid`) }
-    } catch {
-      return [] // it has exited, or belongs to another user
-    }
-  })
+  const table = files
+    .list('/proc')
+    .map((name) => {
+      const pid = Number(name)
+      const startTicks = pid > 0 ? processes.find(pid)?.startTicks : undefined
+      if (startTicks === undefined) return undefined
+      try {
+        const parent = Number(/^PPid:\s*(\d+)/m.exec(files.readText(`/proc/${pid}/status`))?.[1])
+        return { pid, startTicks, parent, namespace: files.readLink(`/proc/${pid}/ns/pid`) }
+      } catch {
+        return undefined // it has exited, or belongs to another user
+      }
+    })
+    .filter(isDefined)
   const inits = table.filter(({ pid, startTicks }) =>
     containers.some((one) => one.pid === pid && one.pidStartTicks === startTicks),
   )

@@ -43,7 +43,8 @@ t.test('a static pod runs without an apiserver, and gets its mirror once one is 
 
 t.test('a deleted mirror is recreated without affecting the static pod', async (t) => {
   const node = await nodeWithManifest()
-  const [before, records] = [await node.pod('web-n1'), await node.host.runtime.list()]
+  const before = await node.pod('web-n1')
+  const records = await node.host.runtime.list()
   await node.api.client.resource(pods, 'default').delete('web-n1')
   await node.run(3000)
   const after = await node.pod('web-n1')

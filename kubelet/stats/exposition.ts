@@ -4,6 +4,7 @@
  * Source: kubelet `metrics/collectors`; cAdvisor `metrics/prometheus.go`.
  */
 import type { Labels } from '../../lib/platform/metrics.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { podGroupPath } from '../pods/control-groups.ts'
 import type { Pod } from '../pods/pod.ts'
 import type { FilesystemStats } from '../volumes/volume-host.ts'
@@ -22,10 +23,14 @@ type Column<T> = readonly [name: string, help: string, read: (source: T) => numb
 
 /** One metric family. It is a counter if its name ends in `_total`, and otherwise a gauge. */
 export function family(name: string, help: string, samples: readonly Row<number | undefined>[]): string {
-  const lines = samples.flatMap(([labels, value]) => {
-    const text = Object.entries(labels).map(([label, given]) => `${label}=${JSON.stringify(given)}`)
-    return value === undefined ? [] : `${name}${text.length === 0 ? '' : `{${text.join(',')}}`} ${value}\n`
-  })
+  const lines = samples
+    .map(([labels, value]) => {
+      const text = Object.entries(labels).map(([label, given]) => `${label}=${JSON.stringify(given)}`)
+      return value === undefined
+        ? undefined
+        : `${name}${text.length === 0 ? '' : `{${text.join(',')}}`} ${value}\n`
+    })
+    .filter(isDefined)
   const type = name.endsWith('_total') ? 'counter' : 'gauge'
   return lines.length === 0 ? '' : `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`
 }
@@ -88,10 +93,12 @@ export function resourceMetrics(node: NodeUsage, pods: readonly PodUsage[]): str
       (container): Row<ContainerUsage> => [{ container: container.name, ...podLabels(pod) }, container],
     ),
   )
-  const totals = pods.flatMap(({ pod, containers: own }): readonly Row<Usage>[] => {
-    const total = totalOf(own)
-    return total ? [[podLabels(pod), total]] : []
-  })
+  const totals = pods
+    .map(({ pod, containers: own }): Row<Usage> | undefined => {
+      const total = totalOf(own)
+      return total ? [podLabels(pod), total] : undefined
+    })
+    .filter(isDefined)
   return [
     table('container', usagesOf(containers), [cpu, workingSet]),
     table('container', containers, [startTime]),
@@ -112,10 +119,12 @@ export function cadvisorMetrics(node: NodeUsage, pods: readonly PodUsage[]): str
   const usages = usagesOf(containers)
   const groups = [
     [{ container: '', id: '/' }, node.usage] as const,
-    ...pods.flatMap(({ pod, containers: own }): readonly Row<Usage>[] => {
-      const total = totalOf(own)
-      return total ? [[{ container: '', id: `/${podGroupPath(pod)}`, ...podLabels(pod) }, total]] : []
-    }),
+    ...pods
+      .map(({ pod, containers: own }): Row<Usage> | undefined => {
+        const total = totalOf(own)
+        return total ? [{ container: '', id: `/${podGroupPath(pod)}`, ...podLabels(pod) }, total] : undefined
+      })
+      .filter(isDefined),
     ...usages,
   ]
   const disks = usages.flatMap(([labels, { blockDevices = [] }]) =>

@@ -5,6 +5,7 @@
 import type { PodStatus } from '../../lib/api/types.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { Counter, Histogram, Metrics } from '../../lib/platform/metrics.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { KubeletPlatform } from '../platform.ts'
 
 const buckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600] as const
@@ -63,9 +64,9 @@ export class KubeletMetrics {
   countTerminations(before: PodStatus | undefined, after: PodStatus): void {
     for (const [type, field] of containerTypes) {
       const endsIn = (status: PodStatus | undefined) =>
-        (status?.[field] ?? []).flatMap(
-          ({ state, lastState }) => state?.terminated ?? lastState?.terminated ?? [],
-        )
+        (status?.[field] ?? [])
+          .map(({ state, lastState }) => state?.terminated ?? lastState?.terminated)
+          .filter(isDefined)
       for (const { containerID, exitCode, reason = '' } of endsIn(after)) {
         if (endsIn(before).some((known) => known.containerID === containerID)) continue
         this.#terminations.add(1, { container_type: type, exit_code: String(exitCode), reason })

@@ -54,9 +54,9 @@ export class LocalMachine {
 
   #hostPids(): readonly string[] {
     const { nodeName, hostProcessesFile: path } = this.#node
-    return trusted<readonly HostProcess[]>(JSON.parse((path && this.#read(path)) || '[]')).flatMap((one) =>
-      one.nodeName === nodeName && one.pid ? `${one.pid}` : [],
-    )
+    return trusted<readonly HostProcess[]>(JSON.parse((path && this.#read(path)) || '[]'))
+      .filter((one) => one.nodeName === nodeName && one.pid)
+      .map((one) => `${one.pid}`)
   }
 
   /** Empty if the file is gone, as when its process has just exited. */

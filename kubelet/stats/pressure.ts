@@ -1,4 +1,5 @@
 /** Pressure stall information (KEP-4205). Source: Linux, Documentation/accounting/psi.rst. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 
 export interface Stall {
   /** In microseconds. */
@@ -18,10 +19,14 @@ export type Pressure = Readonly<Partial<Record<Resource, { readonly some: Stall;
 
 /** `read` returns undefined for a file that the kernel does not provide. */
 export function pressureOf(read: (resource: Resource) => string | undefined): Pressure {
-  const entries = pressureResources.flatMap((resource) => {
-    const text = read(resource)
-    return text ? [[resource, { some: stallOf(text, 'some'), full: stallOf(text, 'full') }] as const] : []
-  })
+  const entries = pressureResources
+    .map((resource) => {
+      const text = read(resource)
+      return text
+        ? ([resource, { some: stallOf(text, 'some'), full: stallOf(text, 'full') }] as const)
+        : undefined
+    })
+    .filter(isDefined)
   return Object.fromEntries(entries)
 }
 

@@ -2,6 +2,7 @@
 import { claimNameOf } from '../../lib/api/core/volume-claims.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { PodManager } from '../pods/pod-manager.ts'
 import type { Pod } from '../pods/pod.ts'
@@ -195,14 +196,16 @@ export class Stats {
       const records = await this.#context.host.runtime.list(pod.metadata.uid)
       const running = records.filter(({ state }) => state === 'running')
       const usages = await Promise.all(running.map(({ id }) => this.#usageOf(id)))
-      const containers = running.flatMap((record, index): readonly ContainerUsage[] => {
-        const usage = usages[index]
-        if (usage === undefined) return []
-        seen.add(record.id)
-        const { image } = record
-        const startedAtMs = record.startedAtMs ?? record.createdAtMs
-        return [{ name: record.containerName, image, id: record.id, startedAtMs, usage }]
-      })
+      const containers = running
+        .map((record, index): ContainerUsage | undefined => {
+          const usage = usages[index]
+          if (usage === undefined) return undefined
+          seen.add(record.id)
+          const { image } = record
+          const startedAtMs = record.startedAtMs ?? record.createdAtMs
+          return { name: record.containerName, image, id: record.id, startedAtMs, usage }
+        })
+        .filter(isDefined)
       if (running.length > 0) pods.push({ pod, containers })
     }
     this.#rates.keep(seen)

@@ -264,7 +264,8 @@ class KubeletServer {
         sinceMs: undefined,
         stream,
       })
-    const [stdout, stderr] = [logOf('stdout'), logOf('stderr')]
+    const stdout = logOf('stdout')
+    const stderr = logOf('stderr')
     const log = {
       stdout,
       stderr,

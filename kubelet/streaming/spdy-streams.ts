@@ -90,7 +90,9 @@ export class SpdyStreams implements CommandStreams {
   }
 
   async #awaitAll(names: readonly string[], signal: AbortSignal): Promise<void> {
-    const closeAtOnce = () => void this.#session.close().catch(() => undefined)
+    const closeAtOnce = () => {
+      void this.#session.close().catch(() => undefined)
+    }
     signal.addEventListener('abort', closeAtOnce, { once: true })
     try {
       while (!names.every((name) => this.#ids.has(name))) {

@@ -8,7 +8,8 @@ import { synStream } from './stream-client.fixture.ts'
 const flush = { finishFlush: constants.Z_SYNC_FLUSH }
 
 function adler32(bytes: Uint8Array): number {
-  let [a, b] = [1, 0]
+  let a = 1
+  let b = 0
   for (const byte of bytes) {
     a = (a + byte) % 65_521
     b = (b + a) % 65_521
@@ -22,7 +23,8 @@ t.test('the dictionary has the checksum from the SPDY draft', async (t) => {
 
 t.test('a header block may refer to the dictionary and to earlier blocks', async (t) => {
   const dictionary = headerDictionary()
-  const [deflater, inflater] = [createDeflateRaw({ dictionary }), new Inflater(dictionary)]
+  const deflater = createDeflateRaw({ dictionary })
+  const inflater = new Inflater(dictionary)
   for (const text of ['content-encoding streamtype', 'x'.repeat(32_000), 'streamtype', 'streamtype xxxxxx']) {
     deflater.write(text)
     await new Promise<void>((resolve) => deflater.flush(constants.Z_SYNC_FLUSH, resolve))

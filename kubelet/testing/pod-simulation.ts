@@ -84,7 +84,9 @@ export class PodSimulation {
         this.#nowMs += event.ms
         return
       case 'unhealthy': {
-        const names = Array.from(this.#work).flatMap(([name, { probeState }]) => (probeState ? [name] : []))
+        const names = Array.from(this.#work)
+          .filter(([, { probeState }]) => probeState)
+          .map(([name]) => name)
         const name = names[event.pick % Math.max(1, names.length)]
         const failure = { probe: 'liveness', message: '' } as const
         if (name !== undefined)

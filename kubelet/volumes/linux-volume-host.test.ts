@@ -68,7 +68,8 @@ t.test('a host path is checked by its type', async (t) => {
 })
 
 t.test('a hostPath of 64,000 slashes does not block the kubelet', async (t) => {
-  const [host, before] = [hostIn(t), process.cpuUsage()]
+  const host = hostIn(t)
+  const before = process.cpuUsage()
   host.viewOf(`${'/'.repeat(64_000)}a`)
   t.ok(process.cpuUsage(before).user < 1_000_000)
 })

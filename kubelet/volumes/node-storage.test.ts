@@ -112,7 +112,8 @@ t.test(
 /** A volume of the node `n1` in `old`, and a copy of that cluster directory in `moved`. */
 async function copiedVolume(t: { testdir(): string }, isOfEarlierRelease = false) {
   const base = t.testdir()
-  const [old, moved] = [`${base}/old/n1/volumes/pvc-1`, `${base}/moved/n1/volumes/pvc-1`]
+  const old = `${base}/old/n1/volumes/pvc-1`
+  const moved = `${base}/moved/n1/volumes/pvc-1`
   files.makeDirectory(old)
   files.write(`${old}/rows`, 'before')
   if (isOfEarlierRelease) files.makeDirectory(`${base}/old/n1/checkpoints`)
@@ -125,7 +126,8 @@ const lacksFind = missingPrograms(files, process.env, 'feature').some(({ name })
 t.test('a volume is found, and deleted, in the present directory of its node', async (t) => {
   if (lacksFind) return skip(t, 'needs GNU find')
   const { base, old, moved } = await copiedVolume(t, true)
-  const [node, sibling] = [await nodeIn(t, `${base}/moved/n1`), await nodeIn(t, `${base}/moved/n2`)]
+  const node = await nodeIn(t, `${base}/moved/n1`)
+  const sibling = await nodeIn(t, `${base}/moved/n2`)
   t.equal(await node.mount({ local: { path: old } }), moved)
   t.equal(await sibling.mount({ local: { path: old } }), moved)
   await node.storage.call({ ...localPath, method: 'DeleteVolume', request: { volumeId: old } }, signal)

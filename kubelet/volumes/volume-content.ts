@@ -12,6 +12,7 @@ import type {
   Volume,
   VolumeProjection,
 } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { cleanPath } from '../containers/container-path.ts'
 import { type PodFacts, fieldValue, resourceValue } from '../containers/environment.ts'
 import { initContainersOf, mainContainersOf } from '../pods/pod-model.ts'
@@ -123,12 +124,16 @@ function keyedFiles(
   if (items === undefined || items.length === 0) {
     return Array.from(contents, ([path, content]) => ({ path, content, mode }))
   }
-  return items.flatMap((item) => {
-    const content = contents.get(item.key)
-    if (content === undefined && !isOptional)
-      throw new VolumeError(`${what} references non-existent key: ${item.key}`)
-    return content === undefined ? [] : [{ path: safePath(item.path), content, mode: item.mode ?? mode }]
-  })
+  return items
+    .map((item) => {
+      const content = contents.get(item.key)
+      if (content === undefined && !isOptional)
+        throw new VolumeError(`${what} references non-existent key: ${item.key}`)
+      return content === undefined
+        ? undefined
+        : { path: safePath(item.path), content, mode: item.mode ?? mode }
+    })
+    .filter(isDefined)
 }
 
 function downwardFiles(

@@ -56,7 +56,8 @@ export async function unmountVolumeDisks(host: LoopDiskHost, rootDir: string): P
 function claimPathsOf(files: Files, directory: string): readonly string[] {
   return namesIn(files, directory)
     .map((name) => `${directory}/${name}`)
-    .flatMap((path) => (files.stat(path)?.type === 'symlink' ? files.readLink(path) : []))
+    .filter((path) => files.stat(path)?.type === 'symlink')
+    .map((path) => files.readLink(path))
 }
 
 function namesIn(files: Files, directory: string): readonly string[] {

@@ -4,6 +4,7 @@
  * would be unsafe to ignore must cause a rejection instead of only a warning. Features whose gate is off are
  * in `gated-fields.ts`.
  */
+import { isDefined } from '../platform/narrowing.ts'
 import { anyContainer, inKind, inPodSpecs, type KindFields } from './core/pod-paths.ts'
 import { volumeGaps } from './core/volume-gaps.ts'
 import type { Gap } from './gap.ts'
@@ -51,8 +52,10 @@ export const gaps: readonly Gap[] = [
 
 /** Returns one warning for each unimplemented feature that an object uses. */
 export function gapWarnings(object: KubeObject): readonly string[] {
-  return gaps.flatMap(({ fieldIn, instead }) => {
-    const field = fieldIn(object)
-    return field === undefined ? [] : [`${field}: accepted, but ${instead}`]
-  })
+  return gaps
+    .map(({ fieldIn, instead }) => {
+      const field = fieldIn(object)
+      return field === undefined ? undefined : `${field}: accepted, but ${instead}`
+    })
+    .filter(isDefined)
 }

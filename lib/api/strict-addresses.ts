@@ -2,6 +2,7 @@
  * Refuses ambiguous addresses in the fields that predate strict validation (KEP-4858). Leading zeros, the
  * third case of that KEP, are refused in every release by `parseIpAddress`.
  */
+import { isDefined } from '../platform/narrowing.ts'
 import { inKind, inPodSpecs, type KindFields } from './core/pod-paths.ts'
 import type { Features } from './features.ts'
 import type { KubeObject } from './kind.ts'
@@ -34,10 +35,11 @@ export function strictAddressProblems(object: KubeObject, features: Features): P
   return addressFields
     .filter(([kind]) => kind === object.kind)
     .flatMap(([, pattern]) => findFields(object, pattern))
-    .flatMap(({ field, value }) => {
+    .map(({ field, value }) => {
       const problem = ambiguityOf(String(value).trim())
-      return problem ? [invalidValue(field, value, problem)] : []
+      return problem ? invalidValue(field, value, problem) : undefined
     })
+    .filter(isDefined)
 }
 
 function ambiguityOf(text: string): string | undefined {

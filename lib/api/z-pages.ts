@@ -1,4 +1,5 @@
 /** A component's `/statusz` and `/flagz` (KEP-4827, KEP-4828), as text or, on request, as JSON. */
+import { isDefined } from '../platform/narrowing.ts'
 import { type Features, gitVersionOf } from './features.ts'
 import { formatTime } from './meta/time.ts'
 
@@ -58,10 +59,14 @@ function plain(title: string, fields: object): Page {
 }
 
 function flagsOf(args: readonly string[]): Readonly<Record<string, string>> {
-  const flags = args.flatMap((arg, index) => {
-    const [, name, value] = /^--([^=]+)(?:=(.*))?$/s.exec(arg) ?? []
-    const next = args[index + 1] ?? '--'
-    return name === undefined ? [] : [[name, value ?? (next.startsWith('--') ? 'true' : next)] as const]
-  })
+  const flags = args
+    .map((arg, index) => {
+      const [, name, value] = /^--([^=]+)(?:=(.*))?$/s.exec(arg) ?? []
+      const next = args[index + 1] ?? '--'
+      return name === undefined
+        ? undefined
+        : ([name, value ?? (next.startsWith('--') ? 'true' : next)] as const)
+    })
+    .filter(isDefined)
   return Object.fromEntries(flags.sort(([a], [b]) => Number(a > b) - Number(a < b)))
 }

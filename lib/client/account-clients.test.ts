@@ -20,7 +20,8 @@ t.test('a token request is shared, and ends when the last request that needs it 
     userAgent: 'test',
   }
   const client = createAccountClients(process.platform, options).for('account').resource(pods, 'default')
-  const [first, second] = [new AbortController(), new AbortController()]
+  const first = new AbortController()
+  const second = new AbortController()
   const outcomes = [first, second].map(({ signal }) =>
     client.get('web', { signal }).catch((error: unknown) => error),
   )

@@ -3,7 +3,8 @@ import { deferred } from '../platform/async/deferred.ts'
 import { coalesceReads } from './coalesced-reads.ts'
 
 t.test('callers that arrive during a read share the next one, even if the first fails', async (t) => {
-  const [begun, ended] = [deferred<void>(), deferred<void>()]
+  const begun = deferred<void>()
+  const ended = deferred<void>()
   let count = 0
   const read = coalesceReads(async (_key: string) => {
     count += 1

@@ -24,7 +24,8 @@ t.test('sharing changes neither a value nor its models', async (t) => {
     }),
     { numRuns: runs(3000) },
   )
-  const [large, larger] = [jsonInteger(2n ** 60n), jsonInteger(2n ** 60n + 1n)]
+  const large = jsonInteger(2n ** 60n)
+  const larger = jsonInteger(2n ** 60n + 1n)
   t.equal(share(large, larger, undefined), large)
 })
 

@@ -53,10 +53,12 @@ export function share(value: unknown, first: unknown, second: unknown): unknown 
   if (value === first) return first
   if (value === second) return second
   if (!isTree(value) || Object.isFrozen(value)) return value
-  const [one, other] = [treeLike(value, first), treeLike(value, second)]
+  const one = treeLike(value, first)
+  const other = treeLike(value, second)
   if (!one && !other) return value
   const keys = Object.keys(value)
-  let [isFirst, isSecond] = [hasKeys(one, keys), hasKeys(other, keys)]
+  let isFirst = hasKeys(one, keys)
+  let isSecond = hasKeys(other, keys)
   for (const key of keys) {
     const part = share(value[key], partOf(one, key), partOf(other, key))
     value[key] = part

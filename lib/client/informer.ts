@@ -139,7 +139,9 @@ export class Cache<T extends ApiObject> implements Informer<T> {
   /** Calls `recorder` for each later change. Returns a function that removes it. */
   record(recorder: (change: CacheChange<T>) => void): () => void {
     this.#recorders.add(recorder)
-    return () => void this.#recorders.delete(recorder)
+    return () => {
+      this.#recorders.delete(recorder)
+    }
   }
 
   /** Replaces the contents with a full list. */

@@ -83,7 +83,9 @@ export function createInformers(
     catchUp: () => {
       if (isStarted) for (const informer of among()) informer.catchUp()
     },
-    current: async (signal) => void (await Promise.all(among().map((each) => each.current(signal)))),
+    current: async (signal) => {
+      await Promise.all(among().map((each) => each.current(signal)))
+    },
     stall: (only, degree) =>
       among(only)
         .map((each) => each.stall(degree))

@@ -157,7 +157,9 @@ async function openWatch<T extends ApiObject>(
   if (options.signal?.aborted) throw options.signal.reason
   options.signal?.addEventListener('abort', onAbort, { once: true })
   let id: string | undefined
-  const onHeaders: CallOptions['onHeaders'] = (headers) => void (id = headers[watchIdHeader])
+  const onHeaders: CallOptions['onHeaders'] = (headers) => {
+    id = headers[watchIdHeader]
+  }
   const accept = acceptOf(options, partialKind)
   const stream = await transport
     .stream({ method: 'GET', path, accept, ...callOf(options), onHeaders }, (error) =>

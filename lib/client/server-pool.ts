@@ -155,7 +155,9 @@ export class ServerPool {
     const server = this.#byUrl.get(url)
     server?.[kind].add(fail)
     server?.detector.expect()
-    return () => void server?.[kind].delete(fail)
+    return () => {
+      server?.[kind].delete(fail)
+    }
   }
 
   close(): void {
@@ -222,9 +224,11 @@ export class ServerPool {
     if (!isDue || local.probe || this.#isClosed) return
     absence.probedMs = nowMs
     const strays = () =>
-      [...this.#byUrl.values()].flatMap(({ url, streams }) =>
-        url === local.url ? [] : [...streams].flatMap((fail) => (fail.isPinned ? [] : { streams, fail })),
-      )
+      [...this.#byUrl.values()]
+        .filter(({ url }) => url !== local.url)
+        .flatMap(({ streams }) =>
+          [...streams].filter((fail) => !fail.isPinned).map((fail) => ({ streams, fail })),
+        )
     if (this.current() === local.url && strays().length === 0) return
     void this.#probe(local).then((isHealthy) => {
       const isPrompt = this.#options.clock.monotonicMs() - nowMs < deadlinesMs.ping / 2

@@ -124,7 +124,10 @@ export class WorkQueue<K extends string = string> {
   add(key: K): void {
     if (this.#isClosed) return
     this.#held.delete(key)
-    if (this.#isHeld) return void this.#held.add(key)
+    if (this.#isHeld) {
+      this.#held.add(key)
+      return
+    }
     if (this.#working.has(key)) {
       sometimes('work queue: a key changes while it is being processed')
       this.#again.add(key)

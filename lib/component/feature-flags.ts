@@ -10,6 +10,7 @@ import {
   resolveFeatures,
   type Switches,
 } from '../api/features.ts'
+import { isDefined } from '../platform/narrowing.ts'
 import { CliError } from './cli-error.ts'
 import { invalidFlag, parseBoolean } from './component-flags.ts'
 
@@ -56,13 +57,16 @@ export function parseKubernetesVersion(text: string): KubernetesVersion {
 
 /** Checks only the syntax. `featuresOf` checks the names, which depend on the release. */
 export function parseFeatureGates(text: string, before?: Switches): Switches {
-  const pairs = text.split(',').flatMap((pair) => {
-    const [name = '', value = 'true'] = pair
-      .trim()
-      .replace(/^kube:/, '')
-      .split('=')
-    return name === '' ? [] : [[name, parseBoolean(value)] as const]
-  })
+  const pairs = text
+    .split(',')
+    .map((pair) => {
+      const [name = '', value = 'true'] = pair
+        .trim()
+        .replace(/^kube:/, '')
+        .split('=')
+      return name === '' ? undefined : ([name, parseBoolean(value)] as const)
+    })
+    .filter(isDefined)
   return { ...before, ...Object.fromEntries(pairs) }
 }
 

@@ -58,7 +58,8 @@ void t.test('an invalid CRL is rejected at startup', (t) => {
 
 void t.test('a reload that is refused once causes no warning, and a lasting refusal does', async (t) => {
   const clock = new FakeClock()
-  let [text, warnings] = ['old', 0]
+  let text = 'old'
+  let warnings = 0
   const readText = (): string => {
     if (text === 'refused') throw Object.assign(new Error(text), { code: 'EACCES' })
     return text
@@ -66,7 +67,12 @@ void t.test('a reload that is refused once causes no warning, and a lasting refu
   const platform = {
     clock,
     files: { ...createNodeFiles(), readText },
-    log: { ...silentLog, warn: () => void warnings++ },
+    log: {
+      ...silentLog,
+      warn: () => {
+        warnings++
+      },
+    },
   }
   const identity = liveIdentity(platform, { certificate: 'crt', key: 'key', ca: undefined })
   const seen: string[] = []

@@ -40,7 +40,9 @@ export interface Actor {
 /** Undefined if no action has the fault's effect. */
 export function injectByAction(actor: Actor, fault: UntimedFault): Promise<Undo> | undefined {
   const action = actionOf(fault)
-  const undo = (begun: FaultAction) => async () => void (await actor.act(undoActions[begun], fault.target))
+  const undo = (begun: FaultAction) => async () => {
+    await actor.act(undoActions[begun], fault.target)
+  }
   return action && actor.act(action, fault.target).then(() => undo(action))
 }
 

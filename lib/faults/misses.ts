@@ -1,4 +1,5 @@
 /** Finds the faults of a schedule that hit nothing, so that a run does not claim to have tested them. */
+import { isDefined } from '../platform/narrowing.ts'
 import { describeFault, type Fault, type Injection, roles, type Schedule } from './fault.ts'
 
 /** Something that a run was asked to do and did not do. */
@@ -17,19 +18,21 @@ export function missesOf(
   const injected = injections
     .filter(({ targets }) => targets.length > 0)
     .map(({ fault }) => describeFault(fault))
-  const misses = schedule.flatMap((fault): readonly Miss[] => {
-    const unknown = namesIn(fault).find(
-      (name) => !roles.includes(name) && processes?.includes(name) === false,
-    )
-    if (unknown !== undefined) {
-      const message = `the faults that name ${unknown} hit nothing, because the processes are ${processes?.join(', ')}`
-      return [{ message, isMistake: true }]
-    }
-    const at = injected.indexOf(describeFault(fault))
-    if (at < 0) return [{ message: `this fault hit nothing: ${describeFault(fault)}`, isMistake: false }]
-    injected.splice(at, 1)
-    return []
-  })
+  const misses = schedule
+    .map((fault): Miss | undefined => {
+      const unknown = namesIn(fault).find(
+        (name) => !roles.includes(name) && processes?.includes(name) === false,
+      )
+      if (unknown !== undefined) {
+        const message = `the faults that name ${unknown} hit nothing, because the processes are ${processes?.join(', ')}`
+        return { message, isMistake: true }
+      }
+      const at = injected.indexOf(describeFault(fault))
+      if (at < 0) return { message: `this fault hit nothing: ${describeFault(fault)}`, isMistake: false }
+      injected.splice(at, 1)
+      return undefined
+    })
+    .filter(isDefined)
   return [...new Map(misses.map((miss) => [miss.message, miss])).values()]
 }
 

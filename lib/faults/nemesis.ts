@@ -63,7 +63,9 @@ export class Nemesis {
     }
     if ('endMs' in pace) await this.#wait(pace.endMs + 1)
     // A trigger may never fire, so the faults that wait for one are not awaited.
-    await Promise.all(played.flatMap(({ fault, ended }) => (fault.when && target.untilTrigger ? [] : ended)))
+    await Promise.all(
+      played.filter(({ fault }) => !(fault.when && target.untilTrigger)).map(({ ended }) => ended),
+    )
     if (errors.length > 0) throw errors[0]
   }
 
@@ -113,14 +115,16 @@ export class Nemesis {
     const resolved = await Promise.all(faults.map((fault) => this.#resolve(fault, cause)))
     const requestedMs = clock.monotonicMs()
     const errors: unknown[] = []
-    const keepError = (error: unknown): undefined => void errors.push(error)
+    const keepError = (error: unknown): undefined => {
+      errors.push(error)
+    }
     const begun = await Promise.all(
       faults.map(async (fault, index) => {
         const own = resolved[index] ?? []
         const undos = await Promise.all(own.map((each) => target.inject(each).catch(keepError)))
         const injection = {
           fault: { ...fault, atMs: fault.atMs ?? Math.round(requestedMs), durationMs: fault.durationMs ?? 0 },
-          targets: own.flatMap((each, at) => (undos[at] ? each.target : [])),
+          targets: own.filter((_, at) => undos[at]).map((each) => each.target),
           startMs: observedIn(undos)?.startMs ?? clock.monotonicMs(),
           endMs: Number.POSITIVE_INFINITY,
         }

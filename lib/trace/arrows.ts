@@ -2,6 +2,7 @@
  * Pairs the messages that members sent with those that their peers received. Messages have no ids on the
  * wire, so equal content identifies them.
  */
+import { isDefined } from '../platform/narrowing.ts'
 import { isElectionMessage, type Message, type TraceEvent } from './events.ts'
 import { faultsOf, isWithin, type Trace } from './trace.ts'
 
@@ -33,24 +34,26 @@ export function arrowsOf(trace: Trace): readonly Arrow[] {
       unmatched.add(arrow)
     }
   const arrived = turns.flatMap((receiver) =>
-    receiver.received.flatMap((message): Arrow | [] => {
-      const equal = byContent.get(keyOf(message.peer, receiver.process, message)) ?? []
-      const earlier = equal.filter(({ sender }) => sender.atMs <= receiver.atMs)
-      const arrow =
-        earlier.findLast((each) => unmatched.has(each)) ??
-        (isWithin(trace.complete, receiver.atMs) ? earlier.at(-1) : undefined) ??
-        equal.find((each) => unmatched.has(each) && each.sender.atMs <= receiver.atMs + skewMsMax)
-      // An equal message that is missing from the record may be the one that arrived.
-      if (
-        arrow === undefined ||
-        (receiver.atMs - arrow.sender.atMs > skewMsMax &&
-          !isWithin(trace.complete, arrow.sender.atMs) &&
-          equal.length > 1)
-      )
-        return []
-      unmatched.delete(arrow)
-      return { ...arrow, receiver, fate: 'arrived' }
-    }),
+    receiver.received
+      .map((message): Arrow | undefined => {
+        const equal = byContent.get(keyOf(message.peer, receiver.process, message)) ?? []
+        const earlier = equal.filter(({ sender }) => sender.atMs <= receiver.atMs)
+        const arrow =
+          earlier.findLast((each) => unmatched.has(each)) ??
+          (isWithin(trace.complete, receiver.atMs) ? earlier.at(-1) : undefined) ??
+          equal.find((each) => unmatched.has(each) && each.sender.atMs <= receiver.atMs + skewMsMax)
+        // An equal message that is missing from the record may be the one that arrived.
+        if (
+          arrow === undefined ||
+          (receiver.atMs - arrow.sender.atMs > skewMsMax &&
+            !isWithin(trace.complete, arrow.sender.atMs) &&
+            equal.length > 1)
+        )
+          return undefined
+        unmatched.delete(arrow)
+        return { ...arrow, receiver, fate: 'arrived' }
+      })
+      .filter(isDefined),
   )
   const isLost = lossTest(trace)
   return [

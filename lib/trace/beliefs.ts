@@ -1,4 +1,5 @@
 /** What each process believed: at one moment, and as periods for its lane. */
+import { isDefined } from '../platform/narrowing.ts'
 import type { MemberState, Origin, RaftTurn, TraceEvent } from './events.ts'
 import { flightMsMax } from './failovers.ts'
 import type { Step } from './steps.ts'
@@ -65,9 +66,9 @@ export function beliefsAt(
   const known = [...beliefs.values()]
     .map((belief): Belief => ({ ...belief, isOld: belief.absence !== undefined || !isCurrent(belief) }))
     .map((belief) => (belief.isOld && !belief.absence ? withLogOfNextTurn(belief, turns, step.atMs) : belief))
-  const witnesses = [...turns.filter(({ atMs }) => atMs <= step.atMs), ...known].flatMap(
-    ({ state }) => state ?? [],
-  )
+  const witnesses = [...turns.filter(({ atMs }) => atMs <= step.atMs), ...known]
+    .map(({ state }) => state)
+    .filter(isDefined)
   return known
     .map((belief) =>
       belief.isOld && !isWithin(complete, belief.recordedMs) ? withLogOfFollowers(belief, witnesses) : belief,
@@ -99,7 +100,8 @@ function withLogOfFollowers(belief: Belief, witnesses: readonly MemberState[]): 
   ]
   const highest = (field: 'lastIndex' | 'commitIndex'): number =>
     states.reduce((most, state) => Math.max(most, state[field]), 0)
-  const [lastIndex, commitIndex] = [highest('lastIndex'), highest('commitIndex')]
+  const lastIndex = highest('lastIndex')
+  const commitIndex = highest('commitIndex')
   if (lastIndex === own.lastIndex) return belief
   return { ...belief, state: { ...own, lastIndex, commitIndex }, commitIndex, isLogFromFollowers: true }
 }
@@ -113,7 +115,8 @@ export function periodsOf(events: readonly TraceEvent[]): ReadonlyMap<string, re
     if (event.atMs < (gapEndsMs.get(event.process) ?? -Infinity)) continue
     if (event.type === 'gap') gapEndsMs.set(event.process, event.endMs)
     const periods = lanes.get(event.process) ?? []
-    const [next, last] = [roleAfter(event, periods), periods.at(-1)]
+    const next = roleAfter(event, periods)
+    const last = periods.at(-1)
     if (next === undefined || (next.role === last?.role && next.term === last.term)) continue
     if (last) periods[periods.length - 1] = { ...last, endMs: event.atMs }
     periods.push({ role: next.role, term: next.term, startMs: event.atMs, endMs: Infinity })
@@ -156,7 +159,10 @@ export function logColumns(
   named: readonly number[],
   count: number,
 ): readonly number[] {
-  const states = beliefs.toSorted((a, b) => b.recordedMs - a.recordedMs).flatMap(({ state }) => state ?? [])
+  const states = beliefs
+    .toSorted((a, b) => b.recordedMs - a.recordedMs)
+    .map(({ state }) => state)
+    .filter(isDefined)
   const lastIndex = Math.max(0, ...states.map((state) => state.lastIndex))
   const anchors = [
     ...named,

@@ -5,6 +5,7 @@
  *
  * If no majority was available, the time until its return takes the place of the detection.
  */
+import { isDefined } from '../platform/narrowing.ts'
 import type { Origin, RaftTurn, TraceEvent } from './events.ts'
 import { type FaultSpan, faultsOf, type Span, type Trace } from './trace.ts'
 import { duration } from './wording.ts'
@@ -41,9 +42,9 @@ const quorumLossMsMin = 1_000
 export function failoversOf(trace: Trace): readonly Failover[] {
   const causes = [
     ...faultsOf(trace),
-    ...trace.events.flatMap((event) =>
-      isStop(event) ? { startMs: event.atMs, endMs: event.atMs + flightMsMax, targets: [event.process] } : [],
-    ),
+    ...trace.events
+      .filter((event) => isStop(event))
+      .map((event) => ({ startMs: event.atMs, endMs: event.atMs + flightMsMax, targets: [event.process] })),
   ].sort((a, b) => a.startMs - b.startMs)
   return [...storeElections(trace), ...leaseElections(trace.events)]
     .sort((a, b) => a.electedMs - b.electedMs)
@@ -129,9 +130,9 @@ function* storeElections(trace: Trace): Generator<Election> {
     // old leader has another cause.
     const noticedMs = Math.min(
       doubt?.noticedMs ?? atMs,
-      ...[...doubts.values()].flatMap((other) =>
-        own && other.noticedMs > own.contactMs ? other.noticedMs : [],
-      ),
+      ...[...doubts.values()]
+        .filter((other) => own && other.noticedMs > own.contactMs)
+        .map((other) => other.noticedMs),
     )
     doubts.clear()
     if (doubt)
@@ -165,7 +166,8 @@ function quorumReturn(
     )
   }
   const returns = absences
-    .flatMap(({ endMs = Infinity }) => (noticedMs < endMs && endMs <= atMs ? endMs : []))
+    .filter(({ endMs = Infinity }) => noticedMs < endMs && endMs <= atMs)
+    .map(({ endMs = Infinity }) => endMs)
     .filter((timeMs) => lacksMajority(timeMs - noticedMs < quorumLossMsMin ? stops : absences, timeMs))
   // A fault that nobody has recorded, such as a firewall's, shows as repeated campaigns without any response.
   const turns = events.filter((event) => event.type === 'raft').filter((turn) => turn.atMs >= noticedMs)
@@ -187,14 +189,16 @@ type Absence = Pick<FaultSpan, 'targets' | 'startMs' | 'endMs'>
  * `events` are those of one member. A restarted member is back at its first turn, since a start takes time.
  */
 function stoppedSpans(events: readonly TraceEvent[]): readonly Absence[] {
-  return events.flatMap((event, index) => {
-    if (!isStop(event)) return []
-    const later = events.slice(index)
-    const back = later.find((next) => next.type === 'status' && !isStop(next))
-    const turn = back && later.find((next) => next.type === 'raft' && next.atMs >= back.atMs)
-    const isBooting = turn?.type === 'raft' && turn.reasons.includes('start')
-    return { targets: [event.process], startMs: event.atMs, endMs: (isBooting ? turn : back)?.atMs }
-  })
+  return events
+    .map((event, index) => {
+      if (!isStop(event)) return undefined
+      const later = events.slice(index)
+      const back = later.find((next) => next.type === 'status' && !isStop(next))
+      const turn = back && later.find((next) => next.type === 'raft' && next.atMs >= back.atMs)
+      const isBooting = turn?.type === 'raft' && turn.reasons.includes('start')
+      return { targets: [event.process], startMs: event.atMs, endMs: (isBooting ? turn : back)?.atMs }
+    })
+    .filter(isDefined)
 }
 
 function firstWrite(
@@ -209,7 +213,8 @@ function firstWrite(
       event.state.terms.some(([first, own]) => own === term && event.state.commitIndex > first),
   )?.atMs
   if (committedMs === undefined) return undefined
-  let [endMs, wasWaiting] = [Infinity, false]
+  let endMs = Infinity
+  let wasWaiting = false
   for (const { isWrite, outcome, callMs, returnMs = -Infinity } of calls) {
     if (!isWrite || returnMs < atMs) continue
     wasWaiting ||= callMs <= atMs

@@ -6,6 +6,7 @@
  * does something unusual names it in many different messages. A word counts less if it was also used before
  * the fault, or if the other pods use it too.
  */
+import { isDefined } from '../platform/narrowing.ts'
 import type { LogLine, Origin } from './events.ts'
 import { type ReadLine, readLine } from './log-lines.ts'
 import { faultsOf, type Trace } from './trace.ts'
@@ -40,7 +41,7 @@ const failureWords = /\b(error|fatal|panic|traceback)\b|\w(Error|Exception)\b/i
 /** Without a fault, every line is new. Pods without a new line or an error are left out. */
 export function logEvidenceOf(trace: Trace): readonly PodEvidence[] {
   const faultMs = faultsOf(trace)[0]?.startMs ?? -Infinity
-  const pods = new Set(trace.events.flatMap(({ type, process }) => (type === 'pod' ? process : [])))
+  const pods = new Set(trace.events.filter(({ type }) => type === 'pod').map(({ process }) => process))
   const lines = trace.events.filter((event) => event.type === 'log')
   const logs = [...pods].sort(byName).map((pod) => {
     const entries = entriesOf(lines.filter(({ process }) => process === pod))
@@ -60,21 +61,23 @@ export function logEvidenceOf(trace: Trace): readonly PodEvidence[] {
   const kinds = [...usual.values(), ...news.flatMap(({ novel }) => novel)]
   const kindCounts = countsOf(kinds.flatMap(wordsOf))
   const podCounts = countsOf(news.flatMap(({ words }) => [...words.keys()]))
-  return news.flatMap(({ words, ...own }) => {
-    const values = new Map(
-      Array.from(words, ([word, count]) => {
-        // A word that most lines have, such as their level, tells nothing.
-        if (2 * (kindCounts.get(word) ?? 0) > kinds.length) return [word, 0]
-        const newShare = count / (count + (usualWords.get(word) ?? 0))
-        return [word, (count * newShare ** 2) / (podCounts.get(word) ?? 1)]
-      }),
-    )
-    const [topic] = [...values].filter(([, value]) => value >= topicValueMin).sort((a, b) => b[1] - a[1])
-    const others = own.novel.filter((entry) => entry !== own.firstError)
-    return own.firstError || others.length > 0
-      ? { ...own, topic: topic?.[0], chosen: mostTelling(others, values) }
-      : []
-  })
+  return news
+    .map(({ words, ...own }) => {
+      const values = new Map(
+        Array.from(words, ([word, count]) => {
+          // A word that most lines have, such as their level, tells nothing.
+          if (2 * (kindCounts.get(word) ?? 0) > kinds.length) return [word, 0]
+          const newShare = count / (count + (usualWords.get(word) ?? 0))
+          return [word, (count * newShare ** 2) / (podCounts.get(word) ?? 1)]
+        }),
+      )
+      const [topic] = [...values].filter(([, value]) => value >= topicValueMin).sort((a, b) => b[1] - a[1])
+      const others = own.novel.filter((entry) => entry !== own.firstError)
+      return own.firstError || others.length > 0
+        ? { ...own, topic: topic?.[0], chosen: mostTelling(others, values) }
+        : undefined
+    })
+    .filter(isDefined)
 }
 
 /** Each choice halves the `values` of its words, so that one topic does not take every place. */
@@ -99,7 +102,8 @@ function mostTelling(entries: readonly Entry[], values: Map<string, number>): re
 function entriesOf(lines: readonly (LogLine & Origin)[]): readonly Entry[] {
   const entries: (Entry & { readonly causes: string[] })[] = []
   for (const event of lines) {
-    const [line, last] = [readLine(event.text), entries.at(-1)]
+    const line = readLine(event.text)
+    const last = entries.at(-1)
     const isIndented = /^([\w-]+: )?\s/.test(event.text)
     const mayContinue = last && line.severity === undefined && event.atMs - last.event.atMs < entryMs
     if (mayContinue && isIndented) continue

@@ -63,7 +63,8 @@ function jsonOf(line: string) {
     return [key, value] as const
   })
   const valueOf = (keys: RegExp): string | undefined => fields.find(([key]) => keys.test(key))?.[1]
-  const [level = '', message] = [valueOf(levelKeys), messageKeys.map(valueOf).find(Boolean)]
+  const level = valueOf(levelKeys) ?? ''
+  const message = messageKeys.map(valueOf).find(Boolean)
   if (message === undefined) return undefined
   const others = fields.filter(
     ([key, value]) => value !== message && !timeKeys.test(key) && !(levelKeys.test(key) && value === level),

@@ -69,9 +69,11 @@ export function involvedObjects(changes: readonly Change[], named: readonly stri
     (from.namespace === to.namespace || !from.namespace || !to.namespace) &&
     [...to.has].some((mark) => from.wants.has(mark))
   const neighbours = (objects: readonly string[]): readonly string[] =>
-    [...links].flatMap(([name, own]) =>
-      objects.some((other) => refers(own, links.get(other)) || refers(links.get(other), own)) ? name : [],
-    )
+    [...links]
+      .filter(([, own]) =>
+        objects.some((other) => refers(own, links.get(other)) || refers(links.get(other), own)),
+      )
+      .map(([name]) => name)
   const near = neighbours(named)
   // Unrelated pods share a node and an account.
   const far = neighbours(near.filter((object) => !/^(Node|ServiceAccount) /.test(object)))
@@ -131,7 +133,8 @@ export function describeChange(
     .toSorted((a, b) => rankOf(a) - rankOf(b))
     .slice(0, fieldsPerSentence)
     .map(([path, before, after]) => {
-      const [old, now] = [before, after].map((value) => clipped(value ?? 'none', 40))
+      const old = clipped(before ?? 'none', 40)
+      const now = clipped(after ?? 'none', 40)
       return before === null ? `${path} = ${now}` : `${path} ${old} → ${now}`
     })
   if (fields.length > shown.length) shown.push(`and ${fields.length - shown.length} more`)

@@ -14,7 +14,9 @@ export interface Point {
 export function pointsOf({ linearization, calls }: Trace): readonly Point[] {
   if (linearization === undefined) return []
   const { order, stuck, initialState } = linearization
-  let [earliestMs, latestMs, state] = [-Infinity, calls[stuck]?.returnMs ?? Infinity, initialState]
+  let earliestMs = -Infinity
+  let latestMs = calls[stuck]?.returnMs ?? Infinity
+  let state = initialState
   const latest = order
     .toReversed()
     .map(([id]) => {

@@ -2,6 +2,7 @@
  * Explains one turn of a Raft member in one sentence. The member may have a bug, so a sentence states what
  * the member did, and gives a reason only if the recorded state supports it.
  */
+import { isDefined } from '../platform/narrowing.ts'
 import { type MemberState, type Message, type Origin, type RaftTurn, termAt } from './events.ts'
 import { duration, listed, type Tone } from './wording.ts'
 
@@ -46,7 +47,7 @@ const rules: readonly Rule[] = [
 ]
 
 export function explainTurn(turn: Situation): Sentence {
-  const all = rules.flatMap((rule) => rule(turn) ?? [])
+  const all = rules.map((rule) => rule(turn)).filter(isDefined)
   const { tellsCommit, ...sentence }: Explanation =
     all.find(({ tone }) => tone === 'bad') ??
     all.find(({ isRoutine }) => !isRoutine) ??
@@ -209,7 +210,8 @@ function campaign({
       'warn',
     )
   }
-  const [asked, polled] = [peers(sent, 'vote'), peers(sent, 'pre-vote')]
+  const asked = peers(sent, 'vote')
+  const polled = peers(sent, 'pre-vote')
   if (asked.length > 0)
     return say(
       `${process} asks ${listed(asked)} for a vote in term ${state.term}; its log ends at ${state.lastIndex}.`,
@@ -301,7 +303,8 @@ function conflict({ process, state, before, sent }: Situation): Sentence | undef
         : 'its own entry there has another term'
     return routine(`${process} rejects ${rejection.peer}'s entries after ${rejection.index}, because ${why}.`)
   }
-  const [old, now] = [before, state].map((each) => termAt(each, before.lastIndex))
+  const old = termAt(before, before.lastIndex)
+  const now = termAt(state, before.lastIndex)
   if (state.lastIndex >= before.lastIndex && (now === undefined || now === old)) return undefined
   return say(
     `${process} discards the end of its log, with entry ${before.lastIndex} of term ${old}, and its log now ends at ${state.lastIndex}.`,
@@ -310,7 +313,8 @@ function conflict({ process, state, before, sent }: Situation): Sentence | undef
 }
 
 function otherElectionMessage({ process, state, sent, received }: Situation): Sentence | undefined {
-  const [[successor], [deposed]] = [peers(sent, 'timeout-now'), peers(sent, 'stale-term')]
+  const [successor] = peers(sent, 'timeout-now')
+  const [deposed] = peers(sent, 'stale-term')
   if (successor)
     return say(`${process} hands over its leadership, and tells ${successor} to campaign at once.`, 'warn')
   if (deposed)
@@ -332,9 +336,8 @@ function replication({
   isContinuous,
 }: Situation): Sentence | undefined {
   const append = received.findLast(({ count }) => count)
-  const [acknowledged, heard] = [sent, received].map((list) =>
-    list.findLast(({ type }) => type === 'append-accepted'),
-  )
+  const acknowledged = sent.findLast(({ type }) => type === 'append-accepted')
+  const heard = received.findLast(({ type }) => type === 'append-accepted')
   const offers = sent.filter(({ count }) => count)
   if (state.lastIndex > before.lastIndex && (isContinuous || append)) {
     const added = append ? messageLabel(append) : entries(before.lastIndex + 1, state.lastIndex)
@@ -354,7 +357,8 @@ function replication({
 }
 
 function exchange({ process, state, sent, received }: Situation): Sentence {
-  const [[input], [output]] = [received, sent]
+  const [input] = received
+  const [output] = sent
   const parts = [
     input && `receives “${messageLabel(input)}” from ${input.peer}`,
     output && `sends “${messageLabel(output)}” to ${listed(peers(sent, output.type))}`,

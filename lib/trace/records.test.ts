@@ -7,7 +7,8 @@ import { createFileRecorder, recordBytesMax } from '../platform/node/recorder.ts
 import { preservingRecords, readRecords } from './records.ts'
 
 t.test('a record survives a torn line, and keeps the newest events within its bound', async (t) => {
-  const [files, directory] = [createNodeFiles(), mkdtempSync(`${tmpdir()}/skedia-records-`)]
+  const files = createNodeFiles()
+  const directory = mkdtempSync(`${tmpdir()}/skedia-records-`)
   t.teardown(() => rmSync(directory, { recursive: true }))
   t.same(readRecords(files, `${directory}/missing`), [])
   files.write(`${directory}/m1.jsonl`, '{"type":"sta')
@@ -25,7 +26,8 @@ t.test('a record survives a torn line, and keeps the newest events within its bo
 t.test(
   'what was recorded before and between checks outlasts them, and their own loss is marked',
   async (t) => {
-    const [files, directory] = [createNodeFiles(), mkdtempSync(`${tmpdir()}/skedia-records-`)]
+    const files = createNodeFiles()
+    const directory = mkdtempSync(`${tmpdir()}/skedia-records-`)
     t.teardown(() => rmSync(directory, { recursive: true }))
     const recorder = createFileRecorder(`${directory}/c1.jsonl`)
     const record = async (firstMs: number, lastMs: number): Promise<void> => {

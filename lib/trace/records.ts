@@ -1,5 +1,6 @@
 /** Reads the files of `lib/platform/node/recorder.ts`, and merges the events of several processes. */
 import { type Files, FilesError } from '../platform/files.ts'
+import { isDefined } from '../platform/narrowing.ts'
 import type { Measurement, Message, Origin, TraceEvent } from './events.ts'
 
 /** `rotated` begins a file, and has the time of the previous file's last event. `checked` ends a check. */
@@ -29,14 +30,16 @@ export function recordMeasurement(files: Files, directory: string, event: Measur
 export function readRecords(files: Files, directory: string): readonly TraceEvent[] {
   const lines = readLines(files, directory)
   const events = lines.filter((line) => line.type !== 'rotated' && line.type !== 'checked')
-  const gaps = lines.flatMap(({ type, process, atMs: endMs }): TraceEvent | [] => {
-    if (type !== 'rotated' || events.some(({ atMs }) => atMs === endMs)) return []
-    // The supervisor records the status of a process, so a status does not show that the process recorded.
-    const last = events.findLast(
-      (event) => event.atMs < endMs && event.process === process && event.type !== 'status',
-    )
-    return { type: 'gap', process, atMs: Math.min((last ?? events[0])?.atMs ?? endMs, endMs), endMs }
-  })
+  const gaps = lines
+    .map(({ type, process, atMs: endMs }): TraceEvent | undefined => {
+      if (type !== 'rotated' || events.some(({ atMs }) => atMs === endMs)) return undefined
+      // The supervisor records the status of a process, so a status does not show that the process recorded.
+      const last = events.findLast(
+        (event) => event.atMs < endMs && event.process === process && event.type !== 'status',
+      )
+      return { type: 'gap', process, atMs: Math.min((last ?? events[0])?.atMs ?? endMs, endMs), endMs }
+    })
+    .filter(isDefined)
   return merged([...events, ...gaps])
 }
 
@@ -92,24 +95,26 @@ function readLines(files: Files, directory: string): readonly Line[] {
 /** The events since `zeroMs`, timed from then. Each process begins in the state that it last recorded. */
 export function eventsSince(events: readonly TraceEvent[], zeroMs: number): readonly TraceEvent[] {
   const earlier = new Map(events.filter(({ atMs }) => atMs < zeroMs).map((event) => [event.process, event]))
-  const initial = [...earlier.values()].flatMap((event): TraceEvent | [] =>
-    event.type === 'raft'
-      ? {
-          type: 'sample',
-          atMs: 0,
-          process: event.process,
-          role: event.state.role,
-          term: event.state.term,
-          leader: event.state.leader,
-        }
-      : [],
-  )
+  const initial = [...earlier.values()]
+    .filter((event) => event.type === 'raft')
+    .map(
+      (event): TraceEvent => ({
+        type: 'sample',
+        atMs: 0,
+        process: event.process,
+        role: event.state.role,
+        term: event.state.term,
+        leader: event.state.leader,
+      }),
+    )
   const later = events.filter(({ atMs, type }) => atMs >= zeroMs && type !== 'faults' && type !== 'gap')
-  const gaps = events.flatMap((event) =>
-    event.type === 'gap' && event.endMs > zeroMs
-      ? { ...event, atMs: Math.max(0, event.atMs - zeroMs), endMs: event.endMs - zeroMs }
-      : [],
-  )
+  const gaps = events
+    .map((event) =>
+      event.type === 'gap' && event.endMs > zeroMs
+        ? { ...event, atMs: Math.max(0, event.atMs - zeroMs), endMs: event.endMs - zeroMs }
+        : undefined,
+    )
+    .filter(isDefined)
   return [...initial, ...later.map((event) => ({ ...event, atMs: event.atMs - zeroMs })), ...gaps].sort(
     (a, b) => a.atMs - b.atMs,
   )
@@ -117,7 +122,9 @@ export function eventsSince(events: readonly TraceEvent[], zeroMs: number): read
 
 /** Sorts events by time, and replaces the ids of members with their names. */
 export function merged(events: readonly TraceEvent[]): readonly TraceEvent[] {
-  const names = new Map(events.flatMap((event) => (event.type === 'raft' ? [[event.id, event.process]] : [])))
+  const names = new Map(
+    events.filter((event) => event.type === 'raft').map((event) => [event.id, event.process]),
+  )
   const nameOf = (id: string): string => names.get(id) ?? id
   const rename = (message: Message): Message => ({ ...message, peer: nameOf(message.peer) })
   return events

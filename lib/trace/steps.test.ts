@@ -49,9 +49,9 @@ function change(
 }
 
 const told = (trace: Partial<Trace>) =>
-  stepsOf({ ...emptyTrace, ...trace }).flatMap(({ isRoutine, tone, text }) =>
-    isRoutine ? [] : `${tone}: ${text}`,
-  )
+  stepsOf({ ...emptyTrace, ...trace })
+    .filter(({ isRoutine }) => !isRoutine)
+    .map(({ tone, text }) => `${tone}: ${text}`)
 const failovers = (events: readonly TraceEvent[]) =>
   failoversOf({ ...emptyTrace, events }).map(describeFailover)
 

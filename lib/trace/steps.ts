@@ -1,4 +1,5 @@
 /** Turns a trace into the steps that the player and `skedia replay` go through, each with one sentence. */
+import { isDefined } from '../platform/narrowing.ts'
 import type {
   LeaseChange,
   MemberState,
@@ -48,7 +49,9 @@ export function stepsOf(trace: Trace): readonly Step[] {
       calls,
       findings.flatMap(({ lost = [] }) => lost),
     ).map((loss): Step => ({ atMs: loss.startMs, tone: 'bad', text: `${describeLoss(loss)}.` })),
-    ...calls.flatMap((call, id) => (call.client ? callStep(call, id, isRoutine(call, id)) : [])),
+    ...calls
+      .map((call, id) => (call.client ? callStep(call, id, isRoutine(call, id)) : undefined))
+      .filter(isDefined),
     ...findings.map(
       ({ atMs, title, message }, finding): Step => ({
         atMs,
@@ -82,7 +85,7 @@ function electionSteps(trace: Trace): readonly Step[] {
   if (!findings[0]?.objects?.length) return steps
   const sender = suspectOf(changesIn(events), findings[0])?.request?.sender
   const leases = new Map(
-    events.flatMap((event) => (event.type === 'lease' ? [[event.process, event.lease]] : [])),
+    events.filter((event) => event.type === 'lease').map((event) => [event.process, event.lease]),
   )
   const matters = ({ lane = '', tone }: Step): boolean =>
     tone === 'bad' || (leases.has(lane) && (sender === undefined || leases.get(lane) === leases.get(sender)))
@@ -92,7 +95,8 @@ function electionSteps(trace: Trace): readonly Step[] {
 /** Pods, logs, objects, and the gaps in the record. */
 function workloadSteps({ events, findings: [finding] }: Trace): readonly Step[] {
   const suspect = suspectOf(changesIn(events), finding)
-  const [pods, lineCounts] = [new Map<string, PodState>(), new Map<string, number>()]
+  const pods = new Map<string, PodState>()
+  const lineCounts = new Map<string, number>()
   const explain = (event: TraceEvent): Sentence | undefined => {
     switch (event.type) {
       case 'pod': {
@@ -115,10 +119,12 @@ function workloadSteps({ events, findings: [finding] }: Trace): readonly Step[] 
         return undefined
     }
   }
-  return events.flatMap((event) => {
-    const sentence = explain(event)
-    return sentence ? { ...sentence, atMs: event.atMs, lane: event.process, event } : []
-  })
+  return events
+    .map((event) => {
+      const sentence = explain(event)
+      return sentence ? { ...sentence, atMs: event.atMs, lane: event.process, event } : undefined
+    })
+    .filter(isDefined)
 }
 
 interface Memory {
@@ -143,39 +149,46 @@ function raftSteps({ events, complete, findings, calls }: Trace): readonly Step[
   )
   const suspect = calls[finding?.calls.at(-1) ?? -1]
   const during = suspect && { startMs: suspect.callMs, endMs: suspect.returnMs ?? suspect.callMs }
-  return events.flatMap((turn) => {
-    if (turn.type === 'gap') members.delete(turn.process)
-    if (turn.type !== 'raft') return []
-    const { atMs, process, state, received, omitted } = turn
-    const memory: Memory = members.get(process) ?? { turn, grants: [], requests: new Map(), said: new Set() }
-    const { state: before, atMs: beforeMs } = memory.turn
-    members.set(process, memory)
-    memory.turn = turn
-    memory.grants = [...memory.grants, ...received].filter(
-      ({ isGranted, term }) => isGranted && term >= state.term,
-    )
-    for (const message of received)
-      if (message.logTerm !== undefined) memory.requests.set(message.peer, message)
-    const isContinuous = isWithin(complete, beforeMs) && isWithin(complete, atMs)
-    const { text, tone, isRoutine } = explainTurn({ ...turn, ...memory, before, isContinuous })
-    if (before.term !== state.term || before.leader !== state.leader) memory.said.clear()
-    const isRepeated = memory.said.has(text)
-    memory.said.add(text)
-    const isEvidence =
-      leadUp.includes(turn) ||
-      (tone === 'bad' && turn === suspectRead) ||
-      (tone === 'bad' && isWithin(during, atMs)) ||
-      (isContinuous && finding?.entries.some((index) => hasReached(before, state, index)))
-    const gap = omitted ? ` (${counted(omitted, 'earlier step')} of ${process} omitted.)` : ''
-    return {
-      atMs,
-      lane: process,
-      event: turn,
-      tone,
-      text: text + gap,
-      isRoutine: (isRoutine || isRepeated) && !isEvidence && !omitted,
-    }
-  })
+  return events
+    .map((turn) => {
+      if (turn.type === 'gap') members.delete(turn.process)
+      if (turn.type !== 'raft') return undefined
+      const { atMs, process, state, received, omitted } = turn
+      const memory: Memory = members.get(process) ?? {
+        turn,
+        grants: [],
+        requests: new Map(),
+        said: new Set(),
+      }
+      const { state: before, atMs: beforeMs } = memory.turn
+      members.set(process, memory)
+      memory.turn = turn
+      memory.grants = [...memory.grants, ...received].filter(
+        ({ isGranted, term }) => isGranted && term >= state.term,
+      )
+      for (const message of received)
+        if (message.logTerm !== undefined) memory.requests.set(message.peer, message)
+      const isContinuous = isWithin(complete, beforeMs) && isWithin(complete, atMs)
+      const { text, tone, isRoutine } = explainTurn({ ...turn, ...memory, before, isContinuous })
+      if (before.term !== state.term || before.leader !== state.leader) memory.said.clear()
+      const isRepeated = memory.said.has(text)
+      memory.said.add(text)
+      const isEvidence =
+        leadUp.includes(turn) ||
+        (tone === 'bad' && turn === suspectRead) ||
+        (tone === 'bad' && isWithin(during, atMs)) ||
+        (isContinuous && finding?.entries.some((index) => hasReached(before, state, index)))
+      const gap = omitted ? ` (${counted(omitted, 'earlier step')} of ${process} omitted.)` : ''
+      return {
+        atMs,
+        lane: process,
+        event: turn,
+        tone,
+        text: text + gap,
+        isRoutine: (isRoutine || isRepeated) && !isEvidence && !omitted,
+      }
+    })
+    .filter(isDefined)
 }
 
 /** Whether a turn appended the entry at `index`, or moved the commit index past it. */
@@ -267,14 +280,16 @@ function isFrozenToBeKilled(changes: readonly (StatusChange & Origin)[], index: 
 
 function sampleSteps(events: readonly TraceEvent[]): readonly Step[] {
   const last = new Map<string, string>()
-  return events.flatMap((event): Step | [] => {
-    if (event.type !== 'sample') return []
-    const { atMs, process, role, term } = event
-    const text = `${process} is ${role}${term === undefined ? '' : ` in term ${term}`}.`
-    if (last.get(process) === text) return []
-    last.set(process, text)
-    return { atMs, lane: process, event, text, tone: role === 'leader' ? 'good' : 'plain' }
-  })
+  return events
+    .map((event): Step | undefined => {
+      if (event.type !== 'sample') return undefined
+      const { atMs, process, role, term } = event
+      const text = `${process} is ${role}${term === undefined ? '' : ` in term ${term}`}.`
+      if (last.get(process) === text) return undefined
+      last.set(process, text)
+      return { atMs, lane: process, event, text, tone: role === 'leader' ? 'good' : 'plain' }
+    })
+    .filter(isDefined)
 }
 
 function leaseSteps(events: readonly TraceEvent[]): readonly Step[] {

@@ -1,4 +1,5 @@
 /** Records a member's activity for the dashboard: the tail of its log and message counts per peer. */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { RaftLog } from '../log.ts'
 import type { WireMessage } from '../message.ts'
 import type { RaftActivity } from '../raft-node.ts'
@@ -26,7 +27,7 @@ export class ActivityRecorder {
     const indexes = Array.from({ length }, (_, at) => toLogIndex(log.lastIndex - length + 1 + at))
     return {
       lastIndex: log.lastIndex,
-      tailTerms: indexes.flatMap((index) => log.termAt(index) ?? []),
+      tailTerms: indexes.map((index) => log.termAt(index)).filter(isDefined),
       sent: Object.fromEntries([...this.#sent].map(([peer, counts]) => [peer, { ...counts }])),
     }
   }

@@ -135,8 +135,12 @@ void t.test(
       },
       durableIndex: () => toLogIndex(durable),
       oldestStreamIndex: () => toLogIndex(stream),
-      checkpoint: (done) => void requested.push(done),
-      release: (index) => void released.push(index),
+      checkpoint: (done) => {
+        requested.push(done)
+      },
+      release: (index) => {
+        released.push(index)
+      },
       onError: () => released.push(-1),
     })
     checkpoints.applied(toLogIndex(99))

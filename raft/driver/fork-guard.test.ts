@@ -10,7 +10,8 @@ import { type Entry, toLogIndex, toMemberId, toTerm } from '../types.ts'
 import { ForkGuard } from './fork-guard.ts'
 import { coreOptions, defaultTuning } from './tuning.ts'
 
-const [self, peer] = [toMemberId('1'), toMemberId('2')]
+const self = toMemberId('1')
+const peer = toMemberId('2')
 const envelope = (term: number) => ({ from: peer, to: self, term: toTerm(term) })
 const heartbeat = (term: number): WireMessage => ({
   ...envelope(term),

@@ -130,9 +130,11 @@ void t.test('a read completes when the member it is waiting for is removed', (t)
     maxUncommittedBytes: 10_000,
     maxApplyBytes: 1000,
   }
-  const [one, two] = [toMemberId('1'), toMemberId('2')]
+  const one = toMemberId('1')
+  const two = toMemberId('2')
   const cluster = new RawCluster({ seed: 1n, core, voters: [one, two] })
-  const [leader, other] = [cluster.member(one), cluster.member(two)]
+  const leader = cluster.member(one)
+  const other = cluster.member(two)
   const work = (member: typeof leader) => {
     while (cluster.process(member));
     cluster.sync(member)

@@ -244,7 +244,8 @@ for (const meanwhileMs of [50, 3000])
     if (!reverted || !other) throw new Error('no followers')
     await cluster.load(300, 5)
     reverted.kill()
-    const [putBack, { durable }] = [reverted.machine.disk.saveCopy(), reverted.stateDisk]
+    const putBack = reverted.machine.disk.saveCopy()
+    const { durable } = reverted.stateDisk
     reverted.start()
     await cluster.world.run(1000)
     await cluster.load(meanwhileMs, 5)

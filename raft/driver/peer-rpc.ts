@@ -70,7 +70,9 @@ export class PeerRpc {
     done: (response: Uint8Array | undefined) => void,
   ): void {
     const { clock, term } = this.#options
-    const later = (response: Uint8Array | undefined) => void clock.setTimer(0, () => done(response))
+    const later = (response: Uint8Array | undefined) => {
+      clock.setTimer(0, () => done(response))
+    }
     const message = this.#requests.requestPeer({ ...request, term: term() }, later)
     if (!message) return
     this.#outgoing.push(message)

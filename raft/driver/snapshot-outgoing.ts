@@ -86,7 +86,9 @@ export class OutgoingSnapshot {
   async #overOneConnection(signal: AbortSignal): Promise<void> {
     const connection = await this.#options.dial(signal)
     const responses = new BoundedQueue<Uint8Array>(4 * windowChunks)
-    connection.onFrame = (frame) => void responses.push(frame)
+    connection.onFrame = (frame) => {
+      responses.push(frame)
+    }
     connection.onClose = () => responses.close()
     const link: Link = { connection, responses, signal }
     try {

@@ -83,7 +83,9 @@ class Fixture {
       log: silentLog,
       wants: () => this.isWanted,
       beginInstall: () => ({
-        write: (chunk) => void this.received.push(...chunk),
+        write: (chunk) => {
+          this.received.push(...chunk)
+        },
         finish: () => {},
         abort: () => {
           this.aborted += 1

@@ -122,7 +122,9 @@ export class FakeStateMachine implements StateMachine {
   beginInstall(meta: SnapshotMeta): SnapshotWriter {
     const chunks: Uint8Array[] = []
     return {
-      write: (chunk) => void chunks.push(chunk.slice()),
+      write: (chunk) => {
+        chunks.push(chunk.slice())
+      },
       finish: (done) => {
         this.#isInstalling = true
         this.#clock.setTimer(5, () => {
@@ -140,7 +142,9 @@ export class FakeStateMachine implements StateMachine {
           done(undefined)
         })
       },
-      abort: () => void chunks.splice(0),
+      abort: () => {
+        chunks.splice(0)
+      },
     }
   }
 }

@@ -15,7 +15,8 @@ function termOf(cluster: SimCluster): number {
 async function heartbeatRate(leader: SimMember, during: () => Promise<void>): Promise<number> {
   const { world } = leader.cluster
   const count = () => Object.values(leader.node?.activity().sent ?? {})[0]?.heartbeat ?? 0
-  const [before, startMs] = [count(), world.nowMs]
+  const before = count()
+  const startMs = world.nowMs
   await during()
   return ((count() - before) * 1000) / (world.nowMs - startMs)
 }
@@ -23,7 +24,8 @@ async function heartbeatRate(leader: SimMember, during: () => Promise<void>): Pr
 /** Freezes the leader until another is elected, and returns how long that took. */
 async function failOver(cluster: SimCluster): Promise<number> {
   const { world } = cluster
-  const [process, startMs] = [defined(cluster.leader()?.process, 'a leader'), world.nowMs]
+  const process = defined(cluster.leader()?.process, 'a leader')
+  const startMs = world.nowMs
   world.pause(process)
   await world.runUntil(() => cluster.leader() !== undefined, 60_000, 1)
   world.resume(process)

@@ -2,6 +2,7 @@
  * Reports what a member does, so that TLC can check it against `harness/spec/tla/Raft.tla`. Each event is
  * reported before anything that depends on it is written or sent.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { changeMembership, type ConfChange, decodeConfChange } from '../conf-change.ts'
 import type { Message, WireMessage } from '../message.ts'
 import type { ChangeResult, ProposeResult } from '../raft-node.ts'
@@ -60,11 +61,13 @@ export class TracedNode extends RawNode {
 
   /** Call with all messages that go to the transport. */
   sending(messages: readonly WireMessage[]): void {
-    const sent = messages.flatMap((message) => {
-      if (message.type === 'vote') return message.isPre ? [] : message
-      if (message.type === 'vote-response') return message.isGranted && !message.isPre ? message : []
-      return message.type === 'append-accepted' ? message : []
-    })
+    const sent = messages
+      .map((message) => {
+        if (message.type === 'vote') return message.isPre ? undefined : message
+        if (message.type === 'vote-response') return message.isGranted && !message.isPre ? message : undefined
+        return message.type === 'append-accepted' ? message : undefined
+      })
+      .filter(isDefined)
     if (sent.length > 0) this.#trace({ member: this.id, sent })
   }
 
@@ -108,7 +111,9 @@ export class TracedNode extends RawNode {
   override ready(): Ready | undefined {
     const ready = super.ready()
     if (ready === undefined) return undefined
-    const changes = ready.committed.flatMap(({ entry }) => (entry.kind === 'conf-change' ? entry.index : []))
+    const changes = ready.committed
+      .filter(({ entry }) => entry.kind === 'conf-change')
+      .map(({ entry }) => entry.index)
     const responses = ready.messages.filter((message) => message.type === 'read-index-response')
     const reads = [...ready.readStates, ...responses].map(({ index }) => index)
     const isEventful = ready.write !== undefined || changes.length > 0 || reads.length > 0

@@ -46,7 +46,8 @@ t.test(
 
 t.test('a power cut gives a failover in three phases, lost messages and an old state', async (t) => {
   const { cluster, leader, trace, story } = await setUp()
-  const [from, cutMs] = [leader.member.name, cluster.world.nowMs]
+  const from = leader.member.name
+  const cutMs = cluster.world.nowMs
   leader.cutPower()
   await cluster.load(2_000, 10)
   const to = cluster.leader()?.member.name
@@ -99,7 +100,8 @@ t.test('a refusal names both logs', async (t) => {
   await cluster.load(500, 10)
   leader.kill()
   await cluster.world.run(20)
-  const [short, long] = [behind, ahead].map(({ node }) => node?.status().lastIndex)
+  const short = behind.node?.status().lastIndex
+  const long = ahead.node?.status().lastIndex
   if (ahead.process) cluster.world.pause(ahead.process)
   cluster.heal()
   await cluster.world.run(200)

@@ -68,7 +68,9 @@ export class TurnRecorder {
   endTurn(nowMs: number): void {
     if (!this.#turn && this.#phase === 'steady' && !this.#recorder.isComplete) return
     if (!this.#turn && !this.#hasChanged()) return
-    const [turn, last, state] = [this.#begin(), this.#last, this.#state()]
+    const turn = this.#begin()
+    const last = this.#last
+    const state = this.#state()
     const { leaderId, confState } = this.#core.status()
     const phase = phaseOf(state)
     const isNews =

@@ -156,7 +156,8 @@ export class RaftSafety {
     const request = this.#campaigns.get(`${vote}/${term}`)
     // A vote may be cast while a snapshot is installed, and reach the disk after it.
     if (!request || disk.isJustInstalled) return
-    const [lastIndex, lastTerm = 0] = [disk.log.length - 1, disk.log.at(-1)]
+    const lastIndex = disk.log.length - 1
+    const lastTerm = disk.log.at(-1) ?? 0
     if ((request.lastTerm - lastTerm || request.lastIndex - lastIndex) < 0)
       this.#violate(
         'leader completeness',

@@ -187,7 +187,9 @@ function decodeHeartbeat(f: readonly unknown[], { from, to }: Omit<Envelope, 'te
     const timing = cells && { sentMs, slowdown, quietMs }
     return { type: 'heartbeat', from, to, term: sent, commitIndex: index(f[2]), readId: number(f[3]), timing }
   }
-  const [readId, commitIndex, timing] = [number(f[2]), index(f[3]), cells && { sentMs, slowdown }]
+  const readId = number(f[2])
+  const commitIndex = index(f[3])
+  const timing = cells && { sentMs, slowdown }
   return { type: 'heartbeat-response', from, to, term: sent, readId, commitIndex, timing }
 }
 

@@ -14,7 +14,9 @@ export function createTrafficMetrics(metrics: Metrics): TrafficMetrics {
       for (const [peer, amount] of pending) total.add(amount, { [label]: peer })
       pending.clear()
     })
-    return (peer, amount) => void pending.set(peer, (pending.get(peer) ?? 0) + amount)
+    return (peer, amount) => {
+      pending.set(peer, (pending.get(peer) ?? 0) + amount)
+    }
   }
   return {
     sent: counter('etcd_network_peer_sent_bytes_total', 'Bytes sent to peers.', 'To'),

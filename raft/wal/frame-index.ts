@@ -61,7 +61,8 @@ export class FrameIndex {
 
   /** Binary search for the first frame that satisfies `isLater`, which must be monotonic. */
   #firstWhere(isLater: (location: FrameLocation & { readonly bytesBefore: number }) => boolean): number {
-    let [from, to] = [0, this.#frames.length]
+    let from = 0
+    let to = this.#frames.length
     while (from < to) {
       const middle = (from + to) >> 1
       const location = this.#frames[middle]

@@ -162,7 +162,8 @@ export class SegmentAllocator {
   }
 
   #nextWrite(): void {
-    const [segment, waiting] = [this.#next?.segment, this.#waiting]
+    const segment = this.#next?.segment
+    const waiting = this.#waiting
     if (!segment || !waiting) return
     this.#next = undefined
     if (segment.sizeBytes < waiting.sizeBytesMin) {

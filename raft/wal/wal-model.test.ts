@@ -134,7 +134,8 @@ void t.test('entries are read back correctly after overwrites and power loss', a
           const expected = model.entries.slice(from, to)
           const found = fixture.wal.read(toLogIndex(from + 1), toLogIndex(to), bytesMax)
           assert(found.length > 0, () => `nothing read of ${from + 1}..${to}`)
-          const [actual, whole] = [found, expected.slice(0, found.length)].map((all) => keysOf(all).join())
+          const actual = keysOf(found).join()
+          const whole = keysOf(expected.slice(0, found.length)).join()
           assert(actual === whole, () => `read ${actual}, not ${whole}`)
           const weight = (count: number) =>
             expected.slice(0, count).reduce((sum, { data }) => sum + data.length, 0)

@@ -182,7 +182,8 @@ export class Wal {
       this.#latest = { hardState, logEnd: this.#latest.logEnd, marker: this.#latest.marker }
     }
     writer.entries(prevTerm, entries)
-    const [first, last] = [entries[0], entries.at(-1)]
+    const first = entries[0]
+    const last = entries.at(-1)
     if (first && last) {
       const gathering = this.#gathering
       gathering.firstIndex = toLogIndex(Math.min(gathering.firstIndex ?? first.index, first.index))

@@ -113,7 +113,8 @@ function readProfiles(
   const percentage = root.integer('percentageOfNodesToScore', { max: 100 }) ?? 0
   const extenderResources = extenders
     .flatMap(({ managedResources }) => managedResources)
-    .flatMap(({ name, isIgnoredByScheduler }) => (isIgnoredByScheduler ? [name] : []))
+    .filter(({ isIgnoredByScheduler }) => isIgnoredByScheduler)
+    .map(({ name }) => name)
   const listed = root.sections('profiles', profileFields)
   const profiles = (listed.length > 0 ? listed : [new Section({}, 'profiles[0]', profileFields)]).map(
     (profile) => ({

@@ -92,7 +92,9 @@ function readTls(extender: Extender, files: Pick<Files, 'readText'>): Partial<Tl
       return tls.refuse(data ? `${part}Data` : `${part}File`, messageOf(error))
     }
   }
-  const [certificateAuthority, certificate, privateKey] = [pem('ca'), pem('cert'), pem('key')]
+  const certificateAuthority = pem('ca')
+  const certificate = pem('cert')
+  const privateKey = pem('key')
   if (!certificate !== !privateKey)
     extender.refuse('tlsConfig', 'needs both a certificate and its key, or neither')
   return {

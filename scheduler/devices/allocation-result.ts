@@ -1,6 +1,7 @@
 /** Writes down a claim's chosen devices as its `status.allocation`. */
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { AllocationResult, DeviceAllocationConfiguration, NodeSelector } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type Random, uuid } from '../../lib/platform/random.ts'
 import { type Choice, covers, type DeviceSupply, type WantedClaim } from './allocator.ts'
 
@@ -51,7 +52,7 @@ export function allocationOf(
 
 /** The nodes that can use all of the devices. Undefined if any node can. */
 function nodesWith(choices: readonly Choice[], nodeName: string): NodeSelector | undefined {
-  const selectors = choices.flatMap(({ offer }) => offer.placement.nodeSelector ?? [])
+  const selectors = choices.map(({ offer }) => offer.placement.nodeSelector).filter(isDefined)
   const isLocal = choices.some(
     ({ offer }) => offer.placement.nodeName !== undefined || offer.spec.bindsToNode,
   )

@@ -16,6 +16,7 @@ import type {
   ExactDeviceRequest,
   Node,
 } from '../../lib/api/types.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Inventory, Offer } from './inventory.ts'
 import { consumptionOf, Ledger } from './ledger.ts'
 import { canAssignDistinct } from './matching.ts'
@@ -122,7 +123,7 @@ class Search {
   /** Says why the search failed: by the first request that fails even on its own, if there is one. */
   explain(): string {
     for (const alternatives of this.#requests) {
-      const shortages = alternatives.flatMap((alternative) => this.#shortageOf(alternative) ?? [])
+      const shortages = alternatives.map((alternative) => this.#shortageOf(alternative)).filter(isDefined)
       if (shortages.length === alternatives.length) return shortages.join('; ')
     }
     if (this.#steps > stepsMax) return `gave up after ${stepsMax} combinations of devices`
@@ -206,16 +207,21 @@ class Search {
       ...(classOf(request.deviceClassName)?.spec.selectors ?? []),
       ...(request.selectors ?? []),
     ]
-    const found = this.#offers.flatMap((offer): Candidate[] => {
-      try {
-        if (!selectors.every(({ cel }) => inventory.matches(offer, cel?.expression ?? 'true'))) return []
-      } catch (failure) {
-        if (request.allocationMode === 'All' || !(failure instanceof Error)) throw failure
-        return [{ offer, share: undefined, failure }]
-      }
-      const consumed = consumptionOf(offer, request)
-      return consumed ? [{ offer, share: offer.spec.allowMultipleAllocations ? consumed : undefined }] : []
-    })
+    const found = this.#offers
+      .map((offer): Candidate | undefined => {
+        try {
+          if (!selectors.every(({ cel }) => inventory.matches(offer, cel?.expression ?? 'true')))
+            return undefined
+        } catch (failure) {
+          if (request.allocationMode === 'All' || !(failure instanceof Error)) throw failure
+          return { offer, share: undefined, failure }
+        }
+        const consumed = consumptionOf(offer, request)
+        return consumed
+          ? { offer, share: offer.spec.allowMultipleAllocations ? consumed : undefined }
+          : undefined
+      })
+      .filter(isDefined)
     this.#matching.set(alternative, found)
     return found
   }
@@ -230,11 +236,9 @@ class Search {
 
   #shortageOf(alternative: Alternative): string | undefined {
     for (const { failure } of this.#usable(alternative)) if (failure) throw failure
-    const [matching, free, count] = [
-      this.#matchesOf(alternative),
-      this.#usable(alternative).length,
-      this.#countOf(alternative),
-    ]
+    const matching = this.#matchesOf(alternative)
+    const free = this.#usable(alternative).length
+    const count = this.#countOf(alternative)
     if (free >= count) return undefined
     const wants = `request ${alternative.name} of claim ${alternative.claim.name} needs ${count} device(s)`
     if (matching.length === 0)

@@ -75,7 +75,8 @@ export class ClaimWriter {
   }
 
   async #reserveOnce(planned: ResourceClaim, pod: PodInfo, signal: AbortSignal): Promise<void> {
-    const [resource, options] = [this.#resource(planned), { signal, timeoutMs }]
+    const resource = this.#resource(planned)
+    const options = { signal, timeoutMs }
     let claim = await resource.get(planned.metadata.name, options)
     if (claim.metadata.uid !== planned.metadata.uid || claim.metadata.deletionTimestamp !== undefined)
       throw new Error(`resourceclaim ${keyOf(claim)} was deleted in the meantime`)

@@ -101,7 +101,8 @@ function roundedUp(
   if (wanted === undefined) return parseQuantity(requestPolicy.default ?? value ?? 0)
   if (validValues) return validValues.map(parseQuantity).find(({ nano }) => nano >= wanted.nano)
   if (!validRange) return wanted
-  const [min, step] = [nanoOf(validRange.min), nanoOf(validRange.step) || 1n]
+  const min = nanoOf(validRange.min)
+  const step = nanoOf(validRange.step) || 1n
   const nano = wanted.nano <= min ? min : min + ((wanted.nano - min + step - 1n) / step) * step
   return validRange.max !== undefined && nano > nanoOf(validRange.max) ? undefined : { ...wanted, nano }
 }

@@ -56,7 +56,12 @@ void t.test('an out-of-range score is reported as a bug', (t) => {
 
 void t.test('unreserve runs in reverse order', (t) => {
   const undone: string[] = []
-  const reserving = (name: string): Plugin => ({ name, unreserve: () => void undone.push(name) })
+  const reserving = (name: string): Plugin => ({
+    name,
+    unreserve: () => {
+      undone.push(name)
+    },
+  })
   const { framework } = frameworkOf(reserving('a'), reserving('b'))
   framework.unreserve(new CycleState(), pod, 'n1')
   t.same(undone, ['b', 'a'])

@@ -4,6 +4,7 @@
  * Source: pkg/scheduler/framework/plugins/volumezone.
  */
 import type { Node, PersistentVolume } from '../../lib/api/persisted.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Plugin } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'
@@ -29,10 +30,12 @@ function topologyValueOf(
 }
 
 function boundVolumes(view: StorageView, pod: PodInfo): readonly PersistentVolume[] {
-  return pod.claimNames.flatMap((claimName) => {
-    const volumeName = view.claim(pod.namespace, claimName)?.spec?.volumeName ?? ''
-    return volumeName === '' ? [] : (view.volume(volumeName) ?? [])
-  })
+  return pod.claimNames
+    .map((claimName) => {
+      const volumeName = view.claim(pod.namespace, claimName)?.spec?.volumeName ?? ''
+      return volumeName === '' ? undefined : view.volume(volumeName)
+    })
+    .filter(isDefined)
 }
 
 function matchesTopology(volume: PersistentVolume, node: Node): boolean {

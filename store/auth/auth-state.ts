@@ -9,6 +9,7 @@
  * Source: etcd server/auth/store.go, including the rules for `root`.
  */
 import { unreachable } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { Refusal } from '../errors.ts'
 import type { KeyRange } from '../mvcc/key.ts'
 import type { AuthAction, Caller, Permission, PermissionType } from './actions.ts'
@@ -83,8 +84,12 @@ export class AuthState {
     return {
       isEnabled: this.#isEnabled,
       revision: this.#revision,
-      users: this.userNames().flatMap((name) => this.#users.get(name) ?? []),
-      roles: this.roleNames().flatMap((name) => this.#roles.get(name) ?? []),
+      users: this.userNames()
+        .map((name) => this.#users.get(name))
+        .filter(isDefined),
+      roles: this.roleNames()
+        .map((name) => this.#roles.get(name))
+        .filter(isDefined),
     }
   }
 

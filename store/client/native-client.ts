@@ -253,7 +253,8 @@ class NativeClient implements StoreClient {
       for (const listener of this.#silenceListeners) listener(parseText(message[1], 'member id'))
       return
     }
-    const [nowMs, events] = [this.#clock.monotonicMs(), message[3]]
+    const nowMs = this.#clock.monotonicMs()
+    const events = message[3]
     const wasBusy = this.#traffic.isBusy(nowMs)
     if (message[0] !== 'events' || !Array.isArray(events) || events.length > 0) this.#traffic.add(nowMs)
     if (!wasBusy && this.#traffic.isBusy(nowMs)) this.#expectAll()

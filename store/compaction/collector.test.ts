@@ -81,7 +81,8 @@ void t.test(
 )
 
 void t.test('garbage in a snapshot taken or installed during a round is also collected', async (t) => {
-  const [sender, receiver] = [await filled(1n), await filled(2n)]
+  const sender = await filled(1n)
+  const receiver = await filled(2n)
   for (const { fixture, machine } of [sender, receiver]) {
     await fixture.checkpoint(machine)
     t.equal(fixture.collect(5), 'working')

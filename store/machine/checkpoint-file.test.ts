@@ -16,7 +16,12 @@ void t.test('a checkpoint that fails on a full disk keeps the old file and leaks
     ...disk,
     open: (path, options) => {
       openFiles += 1
-      return { ...disk.open(path, options), close: () => void (openFiles -= 1) }
+      return {
+        ...disk.open(path, options),
+        close: () => {
+          openFiles -= 1
+        },
+      }
     },
   }
   const codes: (string | undefined)[] = []

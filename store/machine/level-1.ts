@@ -64,7 +64,8 @@ function checkpointIn(backend: Backend, index: number, path: string): Uint8Array
 function toFormat2(bytes: Uint8Array, what: string): Uint8Array {
   const [format, ...cells] = unsealCells(bytes, what)
   if (format !== 1) return bytes
-  const [level, alarms] = [2, []]
+  const level = 2
+  const alarms: never[] = []
   return sealCells([2, ...Array.from({ length: commonCells }, (_, i) => cells[i] ?? null), level, alarms])
 }
 

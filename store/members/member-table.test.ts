@@ -57,7 +57,8 @@ void t.test('a replacement ends with the swap or when either member is removed',
 
 void t.test('the cached peer and client endpoint lists change only with the table', async (t) => {
   const table = tableOf(setup, { type: 'attributes', member: record('1', 'one') })
-  const [peerDirectory, memberEndpoints] = [table.peerDirectory(), table.clientEndpoints()]
+  const peerDirectory = table.peerDirectory()
+  const memberEndpoints = table.clientEndpoints()
   t.equal(table.peerDirectory(), peerDirectory)
   t.same(memberEndpoints, [{ id: '1', host: '1', port: 2 }])
   table.apply({ type: 'remove', id: '1' })

@@ -8,6 +8,7 @@
  *
  * Because a replacement is replicated, any leader can complete it. Source: etcd's server/membership.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { RaftMember } from '../../raft/raft-node.ts'
 import type { PeerDirectory } from '../../raft/state-machine.ts'
 import { toMemberId } from '../../raft/types.ts'
@@ -63,10 +64,12 @@ export class MemberTable {
 
   /** Returns the client addresses, as the same list until the table changes. */
   clientEndpoints(): readonly MemberEndpoint[] {
-    this.#memberEndpoints ??= this.list().flatMap(({ id, clientUrls }) => {
-      const url = clientUrls.map(parseMemberUrl).find((parsed) => parsed !== undefined)
-      return url ? [{ id, ...url.address }] : []
-    })
+    this.#memberEndpoints ??= this.list()
+      .map(({ id, clientUrls }) => {
+        const url = clientUrls.map(parseMemberUrl).find((parsed) => parsed !== undefined)
+        return url ? { id, ...url.address } : undefined
+      })
+      .filter(isDefined)
     return this.#memberEndpoints
   }
 
@@ -157,6 +160,8 @@ function notFound(id: string): Refusal {
 
 /** Returns an empty list if the member has no valid peer URL. */
 function toRaftMember({ id, name, peerUrls }: MemberRecord): readonly RaftMember[] {
-  const [peerAddress, ...otherAddresses] = peerUrls.flatMap((url) => parseMemberUrl(url)?.address ?? [])
+  const [peerAddress, ...otherAddresses] = peerUrls
+    .map((url) => parseMemberUrl(url)?.address)
+    .filter(isDefined)
   return peerAddress ? [{ id: toMemberId(id), name: name || id, peerAddress, otherAddresses }] : []
 }

@@ -47,7 +47,8 @@ export function changeAccess(access: Access, action: AuthAction): Access | undef
     isAllowed ? { ...access, ...change, revision: access.revision + 1 } : undefined
   const user = 'user' in action ? action.user : ''
   const role = 'role' in action ? action.role : ''
-  const [own, permissions] = [users[user], roles[role]]
+  const own = users[user]
+  const permissions = roles[role]
   const others = (range: Omit<Permission, 'type'>): readonly Permission[] =>
     (permissions ?? []).filter(({ key, rangeEnd }) => key !== range.key || rangeEnd !== range.rangeEnd)
   const withoutRole = (names: readonly string[] = []): readonly string[] =>

@@ -2,6 +2,7 @@
  * The semantics of all key-value requests on a single copy of the data. It shares no code with the store.
  * Source: etcd's API reference v3.5, and `checkIntervals` for duplicate keys.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type {
   Compare,
   KeyValue,
@@ -52,7 +53,8 @@ export function bytesOf(text: string): Uint8Array {
 }
 
 export function containsOf({ key, rangeEnd }: Span): (text: string) => boolean {
-  const [start, end] = [textOf(key), rangeEnd && textOf(rangeEnd)]
+  const start = textOf(key)
+  const end = rangeEnd && textOf(rangeEnd)
   return (text) => (end === undefined ? text === start : text >= start && (end === '\0' || text < end))
 }
 
@@ -61,7 +63,8 @@ export function keysIn(keys: Keys, span: Span): readonly KeyValue[] {
   return [...keys.keys()]
     .filter(containsOf(span))
     .sort()
-    .flatMap((text) => keys.get(text) ?? [])
+    .map((text) => keys.get(text))
+    .filter(isDefined)
 }
 
 /** Every error code that applies. The store may return any of them, and must refuse if there is one. */
@@ -160,7 +163,9 @@ export function everyOperation({ success, failure }: TxnRequest): readonly Opera
 }
 
 export function everyCompare(request: TxnRequest): readonly Compare[] {
-  const nested = everyOperation(request).flatMap((each) => (each.type === 'txn' ? each.request.compare : []))
+  const nested = everyOperation(request)
+    .filter((each) => each.type === 'txn')
+    .flatMap((each) => each.request.compare)
   return [...request.compare, ...nested]
 }
 

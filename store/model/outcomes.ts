@@ -62,7 +62,10 @@ export function summarizeModel({
   return JSON.stringify({
     revisions: [compactRevision, revision],
     leases: [...leases].map(([id, { ttlMs, expiresAtMs }]) => `${id} ${ttlMs} ${expiresAtMs}`).sort(),
-    expired: [...leases].flatMap(([id, { expiresAtMs }]) => (expiresAtMs <= clockMs ? id : [])).sort(),
+    expired: [...leases]
+      .filter(([, { expiresAtMs }]) => expiresAtMs <= clockMs)
+      .map(([id]) => id)
+      .sort(),
     alarms: [...alarms].sort(),
     auth: [
       access.isEnabled,

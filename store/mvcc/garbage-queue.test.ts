@@ -15,7 +15,9 @@ void t.test('each hash is counted once, and items are dequeued in order', async 
       const queue = new GarbageQueue()
       /** Prefix sums of the hashes. One record becomes garbage at each revision. */
       const sums = [0]
-      let [compacted, counted, taken] = [0, 0, 0]
+      let compacted = 0
+      let counted = 0
+      let taken = 0
       for (const { requestType, count } of steps) {
         if (requestType === 'compact') {
           compacted = Math.min(compacted + count, sums.length - 1)

@@ -50,7 +50,8 @@ export class GarbageQueue {
 
   /** Returns the sum, modulo 2^32, of the hashes that are garbage at `revision` and were not yet counted. */
   countUpTo(revision: number): number {
-    let [from, to] = [0, this.#length]
+    let from = 0
+    let to = this.#length
     while (from < to) {
       const middle = (from + to) >>> 1
       if (this.#cell(middle, column.dueRevision) <= revision) from = middle + 1

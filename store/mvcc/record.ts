@@ -106,7 +106,8 @@ function keyEndOf(bytes: Uint8Array): number {
 }
 
 function leaseOf(bytes: Uint8Array): string | undefined {
-  const [high, low] = [uint32At(bytes, 30), uint32At(bytes, 34)]
+  const high = uint32At(bytes, 30)
+  const low = uint32At(bytes, 34)
   if (high === 0 && low === 0) return undefined
   return high.toString(16).padStart(8, '0') + low.toString(16).padStart(8, '0')
 }

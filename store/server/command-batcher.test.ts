@@ -10,8 +10,12 @@ function entriesOf(commands: readonly Command[]): readonly number[] {
   const sizes: number[] = []
   const turn = new CommandBatcher({
     raft: {
-      beforeTurn: (work) => void works.push(work),
-      proposeOrForward: (data) => void sizes.push(data.length),
+      beforeTurn: (work) => {
+        works.push(work)
+      },
+      proposeOrForward: (data) => {
+        sizes.push(data.length)
+      },
     },
     leaseClockMs: () => 0,
     onAppended: () => {},

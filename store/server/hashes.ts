@@ -71,7 +71,8 @@ export class HashOperations {
     const { machine } = this.#replica
     const { mvcc } = machine.state
     const slice = new Slice()
-    let [at, later] = [hashRevision, 0]
+    let at = hashRevision
+    let later = 0
     while (at < mvcc.hash.firstRecent) {
       at += 1
       for (const { record } of machine.changesAt(at).changes) {

@@ -63,9 +63,8 @@ void t.test('an unparsable identity file is rejected, not replaced', (t) => {
 
 void t.test('a directory in use by a running member is rejected', (t) => {
   const world = new SimWorld(1n)
-  const [first, second] = ['first', 'second'].map((name) =>
-    defined(world.startProcess({ name, machine: world.machine('m1') }), name),
-  )
+  const first = defined(world.startProcess({ name: 'first', machine: world.machine('m1') }), 'first')
+  const second = defined(world.startProcess({ name: 'second', machine: world.machine('m1') }), 'second')
   const lock = lockDirectory(defined(first, 'first').platform.disk, '/data')
   const lockAgain = () => lockDirectory(defined(second, 'second').platform.disk, '/data')
   t.throws(lockAgain, { code: 'locked', message: /another member is using it/ })

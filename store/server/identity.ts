@@ -9,6 +9,7 @@ import { type Disk, readIfPresent } from '../../lib/platform/disk.ts'
 import { FilesError } from '../../lib/platform/files.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { openSealedJson, sealJson } from '../../lib/platform/encoding/sealed-json.ts'
+import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'
 import { type MemberRecord, parseUrls } from '../members/actions.ts'
 import { parseList, parseText } from '../parse.ts'
@@ -174,7 +175,7 @@ function parseJoined(value: unknown): Pick<Identity, 'joined'> {
   if (typeof value !== 'object' || value === null) throw new Error('joined is not an object')
   const { members, voters }: Record<string, unknown> = { ...value }
   const records = parseList(members, 'members').map((member): MemberRecord => {
-    const { id, name, peerUrls, clientUrls }: Record<string, unknown> = { ...Object(member) }
+    const { id, name, peerUrls, clientUrls } = propertiesOf(member)
     return {
       id: parseText(id, 'member id'),
       name: parseText(name, 'member name'),

@@ -33,7 +33,9 @@ for (const members of [1, 2])
             ...(victims === 'the old leader' ? [] : others),
           ]
           for (const member of dead) cluster.kill(member)
-          const endWhenRemoved = () => void old.member?.removed.then(() => cluster.kill(old))
+          const endWhenRemoved = () => {
+            void old.member?.removed.then(() => cluster.kill(old))
+          }
           endWhenRemoved()
           for (const member of dead) {
             await cluster.world.run(2_000)

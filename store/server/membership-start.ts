@@ -2,6 +2,7 @@
  * Determines a member's identity and initial peers from its data directory, its flags or the cluster it
  * joins.
  */
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Address, TlsIdentity } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { discoverMembers, type RaftMember } from '../../raft/index.ts'
@@ -90,10 +91,12 @@ export function raftMembers(
   identity: Identity,
   records: readonly MemberRecord[],
 ): { readonly members: readonly RaftMember[]; readonly initialVoters?: readonly MemberId[] } {
-  const members = records.flatMap(({ id, name, peerUrls }): readonly RaftMember[] => {
-    const address = peerUrls.map(parseMemberUrl).find((url) => url !== undefined)?.address
-    return address ? [{ id: toMemberId(id), name: name || id, peerAddress: address }] : []
-  })
+  const members = records
+    .map(({ id, name, peerUrls }): RaftMember | undefined => {
+      const address = peerUrls.map(parseMemberUrl).find((url) => url !== undefined)?.address
+      return address ? { id: toMemberId(id), name: name || id, peerAddress: address } : undefined
+    })
+    .filter(isDefined)
   return identity.joined ? { members, initialVoters: identity.joined.voters } : { members }
 }
 

@@ -10,7 +10,9 @@ async function waitingForLeader() {
   await cluster.waitUntilFormed()
   const { raft, service } = defined(cluster.leader()?.member, 'member').inspect
   const forwarded: ((result: ForwardResult) => void)[] = []
-  raft.proposeOrForward = (_data, done) => void forwarded.push(done)
+  raft.proposeOrForward = (_data, done) => {
+    forwarded.push(done)
+  }
   const responders: unknown[] = []
   const propose = async (count: number) => {
     for (let i = 0; i < count; i += 1)

@@ -36,7 +36,11 @@ export function snapshotOfKeys(crypto: Crypto, values: KeyValues): ByteSource {
   })
   const writes: (readonly [Uint8Array, number])[] = []
   const steps = writeSteps(
-    { write: (bytes, position) => void writes.push([Uint8Array.from(bytes), position]) },
+    {
+      write: (bytes, position) => {
+        writes.push([Uint8Array.from(bytes), position])
+      },
+    },
     noFacts,
     records.map((_, at) => ({ main: firstRevision + at, sub: 0 })),
     ({ main }) => records[main - firstRevision] ?? new Uint8Array(),

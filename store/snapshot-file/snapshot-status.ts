@@ -47,7 +47,8 @@ export function* checkDigest(crypto: Crypto, source: ByteSource): Sliced<ByteSou
     yield
   }
   const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
-  const [found, wanted] = [hex(hasher.digest()), hex(source.read(sizeBytes, trailerBytes))]
+  const found = hex(hasher.digest())
+  const wanted = hex(source.read(sizeBytes, trailerBytes))
   if (found !== wanted) {
     throw new SnapshotFileError({
       path: source.path,

@@ -23,7 +23,7 @@ export function detailOf(member: StoreMember, probes: PeerProbes): MemberDetail 
     ...member.status(),
     activity: raft.activity(),
     voterCount: names.length,
-    behind: progress.flatMap(({ id, state }) => (state === 'replicate' ? [] : id)),
+    behind: progress.filter(({ state }) => state !== 'replicate').map(({ id }) => id),
     voters: names.includes('') ? undefined : names,
     silentPeers: probes.poll(),
   }

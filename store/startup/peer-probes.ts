@@ -4,6 +4,7 @@
  * status sends them, and reports what has become of the earlier ones.
  */
 import { type Clock, livenessClock } from '../../lib/platform/clock.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import type { MemberId, RaftNode } from '../../raft/index.ts'
 import { packCells } from '../cells.ts'
@@ -38,17 +39,20 @@ export class PeerProbes {
     const { leaderId, confState } = standing
     const peers = leaderId === id ? [] : confState.voters.filter((peer) => peer !== id)
     this.#probed = new Map(peers.map((peer) => [peer, this.#probeIfDue(peer)]))
-    const silent = [...this.#probed].flatMap(([peer, last]) => {
-      if (last.kind === 'responded') return []
-      const isLost = last.count >= silence.probesMin && last.atMs - last.firstMs >= silence.minMs
-      return [[peer, isLost ? 'unreachable' : 'pending'] as const]
-    })
+    const silent = [...this.#probed]
+      .map(([peer, last]) => {
+        if (last.kind === 'responded') return undefined
+        const isLost = last.count >= silence.probesMin && last.atMs - last.firstMs >= silence.minMs
+        return [peer, isLost ? 'unreachable' : 'pending'] as const
+      })
+      .filter(isDefined)
     return leaderId === id ? undefined : Object.fromEntries(silent)
   }
 
   #probeIfDue(to: MemberId): Probed {
     const clock = this.#clock
-    const [last, atMs] = [this.#probed.get(to), clock.monotonicMs()]
+    const last = this.#probed.get(to)
+    const atMs = clock.monotonicMs()
     const isWithin = (ms: number) => last !== undefined && atMs - last.atMs < stretchMs(ms, clock.slowdown())
     if (last && isWithin(probeEveryMs)) return last
     // Every release responds to a request that it does not know, and any response proves both directions.

@@ -73,7 +73,9 @@ type Texts = string | readonly string[] | undefined
 
 /** The names of the flags that are set. As in Go, an empty value counts as unset. */
 function givenOf(flags: Readonly<Record<string, Texts>>): readonly string[] {
-  return Object.entries(flags).flatMap(([name, value]) => (value?.length ? [name] : []))
+  return Object.entries(flags)
+    .filter(([, value]) => value?.length)
+    .map(([name]) => name)
 }
 
 /** The version and cipher suite flags that are set. */

@@ -1,5 +1,6 @@
 /** Estimates from the index what a transaction would read, before any value is touched. */
 import { complete, itemBytes } from '../../lib/platform/async/slices.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { toKeyRange } from '../mvcc/key.ts'
@@ -51,11 +52,13 @@ function operationsOf({ success, failure }: TxnRequest): readonly Operation[] {
 }
 
 function rangesOf(operations: readonly Operation[]): readonly PagedRange[] {
-  return operations.flatMap((one) => (one.type === 'range' && !one.countOnly ? one : []))
+  return operations.map((one) => (one.type === 'range' && !one.countOnly ? one : undefined)).filter(isDefined)
 }
 
 function comparesOf(request: TxnRequest): readonly PagedRange[] {
-  const nested = operationsOf(request).flatMap((one) => (one.type === 'txn' ? one.request.compare : []))
+  const nested = operationsOf(request)
+    .filter((one) => one.type === 'txn')
+    .flatMap((one) => one.request.compare)
   return [...request.compare, ...nested].map((one) => ({ ...one, keysOnly: one.target !== 'value' }))
 }
 

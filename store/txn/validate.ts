@@ -106,9 +106,9 @@ const none: Writes = { puts: new Set(), deletes: [] }
  */
 function checkWrites(operations: readonly Operation[]): Writes {
   if (operations.length <= 1 && operations[0]?.type !== 'txn') return writesOfOne(operations[0])
-  const deletes = operations.flatMap((operation) =>
-    operation.type === 'delete' ? [toKeyRange(operation.key, operation.rangeEnd)] : [],
-  )
+  const deletes = operations
+    .filter((operation) => operation.type === 'delete')
+    .map((operation) => toKeyRange(operation.key, operation.rangeEnd))
   const writes = { puts: new Set<string>(), deletes }
   for (const operation of operations) if (operation.type === 'txn') checkNested(operation.request, writes)
   for (const operation of operations) {

@@ -66,7 +66,8 @@ export class ChangeLog {
   }
 
   #grow(): void {
-    const [held, sizes] = [this.#held, this.#sizes]
+    const held = this.#held
+    const sizes = this.#sizes
     this.#held = emptyRing(held.length * 2)
     this.#sizes = new Float64Array(held.length * 2)
     for (let revision = this.#first; revision <= this.#last; revision += 1) {

@@ -501,7 +501,8 @@ void t.test('lagging watchers take turns even with a small time budget', (t) => 
 
 void t.test('watchers that resume from different revisions share their scans of the history', (t) => {
   const fixture = new Fixture()
-  const [keys, revisions] = [40, 2000]
+  const keys = 40
+  const revisions = 2000
   for (let i = 0; i < revisions; i += 1) fixture.change([[`k${i % keys}`, `${i}`]])
   const watchers = Array.from({ length: keys }, (_, i) => fixture.watch(one(`k${i}`), 2 + i * keys))
   while (fixture.hub.behindCount > 0) pumpBriefly(fixture)
@@ -516,7 +517,8 @@ void t.test('watchers that resume from different revisions share their scans of 
 void t.test('a watcher whose connection fills during a shared scan keeps its place', (t) => {
   const fixture = new Fixture()
   fixture.change([['k', 'v']])
-  const [first, second] = [fixture.watch(all, 2), fixture.watch(all, 2)]
+  const first = fixture.watch(all, 2)
+  const second = fixture.watch(all, 2)
   Object.defineProperty(second, 'isReady', { get: () => first.batches.length === 0 })
   fixture.hub.pump()
   t.same([first.lines, second.lines], [['2 put k=v'], []])

@@ -28,8 +28,9 @@ export function withCluster<T>(
 export async function withCleanup<T>(run: () => Promise<T>, cleanUp: () => Promise<void>): Promise<T> {
   let cleaned: Promise<void> | undefined
   const finish = (): Promise<void> => (cleaned ??= cleanUp())
-  const onInterrupt = (): void =>
+  const onInterrupt = (): void => {
     void Promise.allSettled(Array.from(cleanups, (one) => one())).then(() => process.exit(1))
+  }
   cleanups.add(finish)
   for (const signal of interrupts) process.on(signal, onInterrupt)
   try {

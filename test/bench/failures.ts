@@ -8,6 +8,7 @@ import { progressKinds } from '../../lib/faults/progress/progress-record.ts'
 import { numberOf } from '../../cluster/definition/cluster-file.ts'
 import { clusterIdentity } from '../../cluster/state/pki/identities.ts'
 import { defined } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { E2eCluster } from '../e2e/cluster.ts'
 import { FailureTrials } from '../e2e/failures/trials.ts'
 import { Lan, type Machine } from '../e2e/machines.ts'
@@ -138,7 +139,10 @@ async function requireLeaders(
   role: 'leader' | 'follower',
 ): Promise<void> {
   const { leader, processes } = await cluster.status()
-  const holders = processes.flatMap(({ name, leading }) => (leading ? name : [])).join(' ')
+  const holders = processes
+    .filter(({ leading }) => leading)
+    .map(({ name }) => name)
+    .join(' ')
   if (holders !== `c${number} s${number}` || (leader === `m${number}`) !== (role === 'leader'))
     throw new Error(
       `the leaders are ${leader} ${holders}, but n${number} should have both Leases and a ${role}`,
@@ -244,7 +248,8 @@ async function benchUpstream(
   let count = 0
   const startReplica = async () => {
     count += 1
-    const [name, directory] = [`${kind}-${count}`, `${cluster.dir}/upstream`]
+    const name = `${kind}-${count}`
+    const directory = `${cluster.dir}/upstream`
     const child = start({ path: `${options.upstream}/kube-${kind}`, args, name, directory })
     await until(`kube-${kind} is a candidate`, () =>
       /attempting to acquire/i.test(readFileSync(`${directory}/${name}.log`, 'utf8')),
@@ -332,7 +337,7 @@ async function measure(
     results.push((await run(round)).gaps.map(({ gapMs }) => gapMs))
   }
   const longest = results.map((gaps) => Math.max(...gaps))
-  const byKind = progressKinds.map((_, at) => median(results.flatMap((gaps) => gaps[at] ?? [])))
+  const byKind = progressKinds.map((_, at) => median(results.map((gaps) => gaps[at]).filter(isDefined)))
   print(
     title,
     [median(longest), ...byKind, Math.max(...longest)].map((ms) =>

@@ -90,7 +90,8 @@ export async function benchReport({
       'new Promise((done) => requestAnimationFrame(() => setTimeout(() => done(performance.now()))))',
     )
   const measure = async (): Promise<void> => {
-    const [opensMs, fitsMs]: [number[], number[]] = [[], []]
+    const opensMs: number[] = []
+    const fitsMs: number[] = []
     for (let round = 0; round < rounds; round += 1) {
       await page.goto('about:blank')
       await page.goto(`file://${path}`)

@@ -13,8 +13,8 @@ export function median(values: readonly number[]): number {
 /** The median and the range, to three digits: `4.4 (1.2–9.7)`. Empty without values. */
 export function spread(values: readonly number[]): string {
   if (values.length === 0) return ''
-  const [middle, min, max] = [median(values), Math.min(...values), Math.max(...values)].map((value) =>
-    Number(value.toPrecision(3)),
-  )
+  const middle = Number(median(values).toPrecision(3))
+  const min = Number(Math.min(...values).toPrecision(3))
+  const max = Number(Math.max(...values).toPrecision(3))
   return min === max ? `${middle}` : `${middle} (${min}–${max})`
 }

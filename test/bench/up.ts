@@ -20,7 +20,8 @@ const writeEveryMs = 20
 export function benchUp({ runs, minutes, out }: UpBenchOptions): Promise<void> {
   return withCluster(22_000, async (cluster, user) => {
     const { readyMs: coldReadyMs } = await cluster.create()
-    const [readyMs, runningMs]: [number[], number[]] = [[], []]
+    const readyMs: number[] = []
+    const runningMs: number[] = []
     for (let run = 1; run <= runs; run += 1) {
       await cluster.mustSkedia('down')
       readyMs.push((await cluster.up()).readyMs)
@@ -55,7 +56,8 @@ export function benchUp({ runs, minutes, out }: UpBenchOptions): Promise<void> {
 
 async function writeFor(cluster: E2eCluster, user: User, minutes: number): Promise<object> {
   const termOf = async () => Math.max(...(await cluster.status()).members.map(({ term }) => term ?? 0))
-  const [term, counts] = [await termOf(), { writes: 0, failed: 0 }]
+  const term = await termOf()
+  const counts = { writes: 0, failed: 0 }
   const target = user.client.resource(configMaps, 'default')
   await target.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'bench' } })
   for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs; ) {
@@ -67,6 +69,8 @@ async function writeFor(cluster: E2eCluster, user: User, minutes: number): Promi
 }
 
 function rangeOf(times: readonly number[]): object {
-  const [min, middle, max] = [Math.min(...times), median(times), Math.max(...times)].map(Math.round)
+  const min = Math.round(Math.min(...times))
+  const middle = Math.round(median(times))
+  const max = Math.round(Math.max(...times))
   return { min, median: middle, max }
 }

@@ -60,5 +60,9 @@ export async function startStubResolver(): Promise<{ close(): void }> {
   })
   socket.bind(53, resolverAddress)
   await once(socket, 'listening')
-  return { close: () => void socket.close() }
+  return {
+    close: () => {
+      socket.close()
+    },
+  }
 }

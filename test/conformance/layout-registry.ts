@@ -28,7 +28,10 @@ export async function startLayoutRegistry(
     const digest =
       manifests.find(({ annotations = {} }) => Object.values(annotations).includes(name))?.digest ?? reference
     const file = layouts.map((path) => `${path}/blobs/${digest.replace(':', '/')}`).find(existsSync)
-    if (file === undefined || !digest.startsWith('sha256:')) return void response.writeHead(404).end()
+    if (file === undefined || !digest.startsWith('sha256:')) {
+      response.writeHead(404).end()
+      return
+    }
     if (part === 'manifests')
       response.setHeader(
         'content-type',
@@ -39,6 +42,8 @@ export async function startLayoutRegistry(
   await once(server.listen(0, runAddress), 'listening')
   return {
     url: `http://${runAddress}:${String(valueAt(server.address(), ['port']))}`,
-    [Symbol.dispose]: () => void server.close(),
+    [Symbol.dispose]: () => {
+      server.close()
+    },
   }
 }

@@ -48,7 +48,8 @@ export async function runSchedule<Cluster>(
   { clusters, processes }: { readonly clusters: readonly Cluster[]; readonly processes: number },
   run: (cluster: Cluster, batch: Batch) => Promise<void>,
 ): Promise<void> {
-  const [parallel, serial] = [[...schedule.parallel], [...schedule.serial]]
+  const parallel = [...schedule.parallel]
+  const serial = [...schedule.serial]
   const drain = async (queue: Batch[], cluster: Cluster): Promise<void> => {
     for (let batch = queue.shift(); batch !== undefined; batch = queue.shift()) await run(cluster, batch)
   }

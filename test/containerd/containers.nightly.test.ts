@@ -7,7 +7,8 @@ t.setTimeout(3_600_000)
 
 t.test('500 fresh containers see what they see under containerd', { timeout: 3_600_000 }, async (t) => {
   const specs = fc.sample(podSpecs, 500 / containersPerPod)
-  const [theirs, ours] = [await viewsOf('containerd', specs), await viewsOf('skedia', specs)]
+  const theirs = await viewsOf('containerd', specs)
+  const ours = await viewsOf('skedia', specs)
   const cases = specs.flatMap(({ securityContext, containers }, pod) =>
     containers.map((container, at) => ({
       securityContext,

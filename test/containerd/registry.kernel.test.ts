@@ -30,7 +30,9 @@ async function startRegistry(
   const config = { version: '0.1', storage, http: { addr: '127.0.0.1:0', tls }, ...more }
   files.write(`${dir}/${name}.yml`, JSON.stringify(config))
   const child = await processes.spawn({ command: 'docker-registry', args: ['serve', `${dir}/${name}.yml`] })
-  t.teardown(() => void child.kill('SIGKILL'))
+  t.teardown(() => {
+    child.kill('SIGKILL')
+  })
   return new Promise((resolve, reject) => {
     let last = ''
     child.onLine = (line) => {
@@ -60,8 +62,10 @@ async function push(host: string): Promise<void> {
 
 /** Like Docker Hub's, it gives an anonymous client a token that allows nothing. */
 const tokenService = createServer(({ headers: { authorization } }, response) => {
-  if (authorization !== undefined && authorization !== `Basic ${btoa('u:p')}`)
-    return void response.writeHead(401).end()
+  if (authorization !== undefined && authorization !== `Basic ${btoa('u:p')}`) {
+    response.writeHead(401).end()
+    return
+  }
   const access = authorization ? [{ type: 'repository', name: 'app', actions: ['pull'] }] : []
   const signed = [
     { typ: 'JWT', alg: 'ES256', x5c: [leaf.certificate.replace(/-----[^-]+-----|\s/g, '')] },
@@ -70,7 +74,7 @@ const tokenService = createServer(({ headers: { authorization } }, response) => 
     .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
     .join('.')
   const signature = sign('sha256', Buffer.from(signed), { key: leaf.privateKey, dsaEncoding: 'ieee-p1363' })
-  return void response.end(JSON.stringify({ token: `${signed}.${signature.toString('base64url')}` }))
+  response.end(JSON.stringify({ token: `${signed}.${signature.toString('base64url')}` }))
 })
 await once(tokenService.listen(0, '127.0.0.1'), 'listening')
 t.teardown(() => tokenService.close().closeAllConnections())

@@ -80,7 +80,8 @@ export class Unpackers {
     const found = image
       ? await this.#list(`mkdir -p empty && mount -t overlay overlay -o lowerdir=${lower} "$0"`)
       : refused
-    const [theirs, ours] = [comparable(expected), comparable(found)]
+    const theirs = comparable(expected)
+    const ours = comparable(found)
     return [
       ...theirs.filter((line) => !ours.includes(line)).map((line) => `- ${line}`),
       ...ours.filter((line) => !theirs.includes(line)).map((line) => `+ ${line}`),

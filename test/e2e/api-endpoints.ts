@@ -40,7 +40,8 @@ export async function startClientPod(
       spec: { terminationGracePeriodSeconds: 1, volumes, containers },
     },
   ]
-  const [user, path] = [new User(cluster), `${cluster.dir}/${name}.json`]
+  const user = new User(cluster)
+  const path = `${cluster.dir}/${name}.json`
   writeFileSync(path, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
   await user.kubectl('apply', '-f', path)
   await user.kubectl('wait', '--for=condition=Ready', `pod/${name}`, '--timeout=100s')

@@ -91,9 +91,9 @@ export class E2eCluster {
   }
 
   get #env(): Readonly<Record<string, string>> {
-    const inherited = Object.entries(process.env).flatMap(([key, value]) =>
-      value === undefined ? [] : [[key, value]],
-    )
+    const inherited = Object.entries(process.env)
+      .filter(([, value]) => value !== undefined)
+      .map(([key, value]) => [key, value])
     return {
       ...Object.fromEntries(inherited),
       // Advice then begins with `npx skedia`, however the test was started.

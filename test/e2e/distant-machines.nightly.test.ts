@@ -15,7 +15,8 @@ void t.test('across a slow and lossy network, writes succeed and leaders stay', 
   if (!existsSync('/usr/bin/wirefilter')) return skip(t, 'needs vde-switch and vde-wirefilter')
   const lan = new Lan()
   t.teardown(() => lan.close())
-  const [first, ...others] = [await lan.addMachine(), await lan.addMachine(), await lan.addMachine()] as const
+  const first = await lan.addMachine()
+  const others = [await lan.addMachine(), await lan.addMachine()]
   await first.up('--advertise-address', first.address)
   for (const machine of others) await machine.join(first, 'control-plane')
   const machines = [first, ...others]

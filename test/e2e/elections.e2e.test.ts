@@ -177,7 +177,8 @@ void t.test('a takeover is recorded as an Event', { timeout }, async (t) => {
 })
 
 void t.test('the terminal reports a lost and a regained quorum', { timeout }, async (t) => {
-  const [from, target] = [terminal.length, `m${await leaderOf('m')}`]
+  const from = terminal.length
+  const target = `m${await leaderOf('m')}`
   await call('command', { action: 'power-off', target })
   t.ok(await printed(/✗ .* quorum lost/, from))
   await call('command', { action: 'start', target })

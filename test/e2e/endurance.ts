@@ -38,7 +38,8 @@ export async function endure(
   const failures: string[] = []
   const write = async (cluster: E2eCluster): Promise<void> => {
     while (Date.now() < startMs + enduranceMs) {
-      const [user, sentMs] = [new User(cluster), Date.now()]
+      const user = new User(cluster)
+      const sentMs = Date.now()
       const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { generateName: 'endurance-' } }
       try {
         await user.client.resource(configMaps, 'default').create(object, { timeoutMs: writeTimeoutMs })
@@ -75,7 +76,8 @@ export async function endure(
 }
 
 export function describeWrites({ durationsMs, failures, elections }: Endurance): string {
-  const [median, slowest] = [durationsMs[durationsMs.length >> 1], durationsMs.at(-1)]
+  const median = durationsMs[durationsMs.length >> 1]
+  const slowest = durationsMs.at(-1)
   const writes = `${durationsMs.length} of ${durationsMs.length + failures.length} writes`
   return `${writes}, median ${median} ms, slowest ${slowest} ms; ${elections} elections`
 }

@@ -24,7 +24,8 @@ t.test(
   { timeout },
   async (t) => {
     const dir = t.testdir()
-    const [etcdUrl, port] = ['http://127.0.0.1:11473', 11_474]
+    const etcdUrl = 'http://127.0.0.1:11473'
+    const port = 11_474
     const authority = await createCa({ commonName: 'envtest' })
     const admin = await issueCertificate(authority, {
       commonName: 'admin',
@@ -87,7 +88,8 @@ t.test(
       ),
     )
     await client.resource(namespaces).create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'a' } })
-    const [own, labels] = [client.resource(deployments, 'a'), { app: 'a' }]
+    const own = client.resource(deployments, 'a')
+    const labels = { app: 'a' }
     const template = { metadata: { labels }, spec: { containers: [{ name: 'a', image: 'a' }] } }
     await own.create({
       apiVersion: 'apps/v1',

@@ -16,7 +16,8 @@ import { end } from '../../harness/real/children.ts'
 import { nightly, skip } from '../../lib/platform/testing/skip.ts'
 
 const dir = mkdtempSync(`${tmpdir()}/skedia-envtest-`)
-const [etcdUrl, port] = ['http://127.0.0.1:11471', 11_472]
+const etcdUrl = 'http://127.0.0.1:11471'
+const port = 11_472
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const authority = await createCa({ commonName: 'envtest' })
 const admin = await issueCertificate(authority, {

@@ -415,7 +415,8 @@ if (!hasEtcd()) {
   void t.test("each named request gets etcd's response", async (t) => {
     const { etcd, ours, close } = await both()
     for (const step of named) {
-      const [theirs, own] = [await ask(etcd, step), await ask(ours, step)]
+      const theirs = await ask(etcd, step)
+      const own = await ask(ours, step)
       t.same(own, theirs, JSON.stringify(step).slice(0, 200))
     }
     await close()

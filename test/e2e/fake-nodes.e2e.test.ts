@@ -30,7 +30,8 @@ await t.test(
 
 await t.test('a directory with the credentials of each node serves as well', options, async (t) => {
   await cluster.mustSkedia('kill', 'fake', '--no-measure')
-  const [pki, own] = [`${cluster.dir}/pki`, `${cluster.dir}/own`]
+  const pki = `${cluster.dir}/pki`
+  const own = `${cluster.dir}/own`
   const read = (name: string) => readFileSync(`${pki}/${name}`, 'utf8')
   const authority = { certificate: read('ca.crt'), privateKey: read('ca.key') }
   mkdirSync(own)
@@ -56,7 +57,9 @@ await t.test('a directory with the credentials of each node serves as well', opt
     `--client-ca-file=${pki}/ca.crt`,
     '--container-runtime=fake',
   ])
-  t.teardown(() => void kubelet.kill('SIGKILL'))
+  t.teardown(() => {
+    kubelet.kill('SIGKILL')
+  })
   await cluster.waitFor('the third node', 60_000, async () => (await user.readyNodes()).includes('fake-3'))
   t.match(await user.client.read('/api/v1/nodes/fake-3/proxy/stats/summary'), {
     node: { nodeName: 'fake-3' },

@@ -33,7 +33,8 @@ async function create(name: string): Promise<void> {
 
 /** Leaves `ROUND-old` only on m1, and `ROUND-new` only on m2 and m3. */
 async function fork(round: string): Promise<void> {
-  const [directory, copy] = [`${cluster.dir}/data/m2`, `${cluster.dir}/copy`]
+  const directory = `${cluster.dir}/data/m2`
+  const copy = `${cluster.dir}/copy`
   await kill('m2')
   cpSync(directory, copy, { recursive: true })
   await cluster.mustSkedia('start', 'm2')

@@ -37,7 +37,9 @@ for (const [manager, exec] of Object.entries({ npm: 'npx', pnpm: 'pnpm exec', ya
   t.test(`with ${manager}, the command and the library start a cluster`, async (t) => {
     const command = new RegExp(`^ {4}(${manager} .*)/path/to/skedia-<version>.tgz`, 'm').exec(manual)?.[1]
     run(manager, `echo {} >package.json && ${command}${tarball}`)
-    t.teardown(() => void run(manager, `${exec} skedia down --purge`))
+    t.teardown(() => {
+      run(manager, `${exec} skedia down --purge`)
+    })
     t.notMatch(
       run(manager, `${exec} skedia up --detach --minimal --runtime fake --base-port 31400 2>&1`),
       'exited',

@@ -121,9 +121,13 @@ void t.test(
   async (t) => {
     if (!cluster.hasRealPods) return skip(t, 'needs real containers')
     const forward = await cluster.spawn('kubectl', ['port-forward', 'web', ':8080'])
-    t.teardown(() => void forward.kill('SIGKILL'))
+    t.teardown(() => {
+      forward.kill('SIGKILL')
+    })
     const lines: string[] = []
-    forward.onLine = (line) => void lines.push(line)
+    forward.onLine = (line) => {
+      lines.push(line)
+    }
     const address = await cluster.waitFor(
       'the local port',
       waitMs,
@@ -164,7 +168,9 @@ async function join(t: Test, name: string, ...flags: readonly string[]): Promise
   const paths = [`--config=${config}`, `--root-dir=${root}`, `--kubeconfig=${root}.conf`]
   const kubelet = await cluster.spawn(process.execPath, [...common.split(' '), ...paths, ...flags])
   kubelet.onLine = (line) => t.comment(line)
-  t.teardown(() => void kubelet.kill('SIGKILL'))
+  t.teardown(() => {
+    kubelet.kill('SIGKILL')
+  })
   await cluster.waitFor('a certificate', waitMs, async () =>
     files.exists(`${root}/pki/kubelet-client-current.pem`),
   )

@@ -21,7 +21,8 @@ t.setTimeout(6 * testTimeoutMs)
 await cluster.create('--runtime=fake')
 const { platform, dir } = cluster
 const found = { dir, cluster: defined(readClusterFile(platform.files, dir), 'cluster.json') }
-const [store, api] = [openStoreOf(platform, found), await openLoadApi(platform, found)]
+const store = openStoreOf(platform, found)
+const api = await openLoadApi(platform, found)
 const http = platform.network.httpClient({
   tls: clusterIdentity(platform.files, dir, 'admin'),
   connectTimeoutMs: 10_000,
@@ -52,7 +53,8 @@ async function terms(): Promise<string> {
 function disturbsNobody(name: string, request: () => Promise<string>): void {
   void t.test(name, options, async (t) => {
     const before = await terms()
-    let [isDone, slowestMs] = [false, 0]
+    let isDone = false
+    let slowestMs = 0
     const keepWriting = async () => {
       while (!isDone) {
         const startMs = performance.now()
@@ -90,7 +92,8 @@ async function onLeader(command: string): Promise<string> {
 
 async function list(query: string, accept: string): Promise<string> {
   const startMb = megabytesOf('a1')
-  let [bytes, extraMb] = [0, 0]
+  let bytes = 0
+  let extraMb = 0
   const sampling = setInterval(() => (extraMb = Math.max(extraMb, megabytesOf('a1') - startMb)), 50).unref()
   const url = `https://127.0.0.1:${basePort + 1}/api/v1/secrets${query}`
   const { status, body } = await http.request({ method: 'GET', url, headers: { accept } })

@@ -37,7 +37,7 @@ async function profile(...flags: readonly string[]) {
   )
   const stages = rows.filter(({ share }) => share)
   const whole = defined(stages.pop(), 'the total')
-  const slow = stages.flatMap(({ name, median }) => (median > 0.9 * delayMs ? name : []))
+  const slow = stages.filter(({ median }) => median > 0.9 * delayMs).map(({ name }) => name)
   return { stdout, stages, whole, slow }
 }
 
@@ -168,7 +168,8 @@ async function profileDeposed(t: Test, tool: string): Promise<{ output: string; 
   t.teardown(() => control.close())
   const flags = [`--tool=${tool}`, '--time=4s', `--out=${dir}/profiles`, `--dir=${dir}`]
   const child = spawn(process.execPath, ['bin/skedia.js', 'profile', 'leader', ...flags])
-  const [closed, stdout] = [once(child, 'close'), text(child.stdout)]
+  const closed = once(child, 'close')
+  const stdout = text(child.stdout)
   let output = ''
   child.stderr.setEncoding('utf8').on('data', (chunk) => (output += chunk))
   await cluster.waitFor('the recording', 60_000, async () => output.includes(' operations'))

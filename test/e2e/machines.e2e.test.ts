@@ -28,12 +28,10 @@ void t.test(
   async (t) => {
     if (spawnSync('unshare', ['--net', '--mount', 'true']).status !== 0)
       return skip(t, 'needs root and network namespaces')
-    const [first, second, third, worker] = [
-      await lan.addMachine(),
-      await lan.addMachine(),
-      await lan.addMachine(),
-      await lan.addMachine(),
-    ]
+    const first = await lan.addMachine()
+    const second = await lan.addMachine()
+    const third = await lan.addMachine()
+    const worker = await lan.addMachine()
     t.match(await first.up('--advertise-address', first.address, '--publish-address', '0.0.0.0'), {
       join: { worker: /^skedia join .* --token worker\./ },
     })
@@ -122,7 +120,8 @@ void t.test(
 async function checkFirewall(t: Test, machines: readonly Machine[], observer: Machine): Promise<void> {
   const { leader } = await observer.status()
   const followers = machines.filter((_, at) => `m${at + 1}` !== leader)
-  const [one, other] = [defined(followers[0], 'a follower'), defined(followers[1], 'a second follower')]
+  const one = defined(followers[0], 'a follower')
+  const other = defined(followers[1], 'a second follower')
   const cluster = defined(readClusterFile(one.platform.files, one.dir), 'cluster.json')
   const port = portOf(defined(processesOfKind(cluster, 'store')[0], 'its member'), 'peer')
   const rule = `type filter hook input priority -10; ip saddr ${other.address} tcp dport ${port} drop;`

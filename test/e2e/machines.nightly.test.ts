@@ -61,7 +61,9 @@ async function writeSome(machine: Machine): Promise<void> {
 
 void t.test('machines are lost, replaced, partitioned, added, upgraded and restored', options, async (t) => {
   const first = await founder()
-  const [second, third, worker] = [await joined(first), await joined(first), await joined(first, 'worker')]
+  const second = await joined(first)
+  const third = await joined(first)
+  const worker = await joined(first, 'worker')
   const url = await serveFrom(second, 'n4')
   await second.waitFor('the Service', 60_000, () => responsesOf(second, url, 1, 'n2'))
   load.start(() => second.user.client)
@@ -151,7 +153,8 @@ void t.test('a cluster moves to an external etcd, gains a machine, and moves bac
   await writeSome(first)
   await first.mustSkedia('backup', `${scratch}/own.tar`)
   await first.mustSkedia('down')
-  const [url, peerUrl] = [`http://${lan.address}:23790`, `http://${lan.address}:23800`]
+  const url = `http://${lan.address}:23790`
+  const peerUrl = `http://${lan.address}:23800`
   execFileSync('tar', ['-xf', 'own.tar', 'store.db'], { cwd: scratch })
   execFileSync(
     'sh',

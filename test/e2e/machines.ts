@@ -122,7 +122,9 @@ export class Lan {
     link: { readonly delayMs: number; readonly lossPercent: number },
   ): Promise<void> {
     const { namespace } = machine
-    const [near, far, bridge] = [`${namespace}a`, `${namespace}b`, `${namespace}br`]
+    const near = `${namespace}a`
+    const far = `${namespace}b`
+    const bridge = `${namespace}br`
     const socket = `${machine.dir}-state/vde`
     mkdirSync(dirname(socket), { recursive: true })
     ip(

@@ -13,7 +13,8 @@ import { WriteLoad } from './write-load.ts'
 
 const cluster = new E2eCluster('operations-long', 23_200)
 const copy = new E2eCluster('operations-copy', 23_400)
-const [user, copyUser] = [new User(cluster), new User(copy)]
+const user = new User(cluster)
+const copyUser = new User(copy)
 const load = new WriteLoad()
 const scratch = mkdtempSync(`${tmpdir()}/skedia-operations-`)
 

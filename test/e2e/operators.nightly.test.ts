@@ -25,7 +25,8 @@ t.teardown(async () => {
 })
 
 const sources = 'test/e2e/operators'
-const [manifests, webhookFiles] = [`${cluster.dir}/applied`, `${cluster.dir}/webhook`]
+const manifests = `${cluster.dir}/applied`
+const webhookFiles = `${cluster.dir}/webhook`
 const hostPort = 11_399
 const resource = { group: 'operators.test', version: 'v1', namespace: 'default', plural: 'certificates' }
 const config = new k8s.KubeConfig()
@@ -131,7 +132,9 @@ void t.test(
     const informer = k8s.makeInformer(config, '/apis/operators.test/v1/namespaces/default/certificates', () =>
       config.makeApiClient(k8s.CustomObjectsApi).listNamespacedCustomObject(resource),
     )
-    informer.on('add', (certificate) => void issue(certificate).catch((error: unknown) => t.error(error)))
+    informer.on('add', (certificate) => {
+      void issue(certificate).catch((error: unknown) => t.error(error))
+    })
     await informer.start()
     t.teardown(() => informer.stop())
     await requestCertificate('second')

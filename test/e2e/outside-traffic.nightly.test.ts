@@ -13,12 +13,10 @@ const limits = { timeout: 2 * testTimeoutMs }
 t.setTimeout(2 * limits.timeout)
 t.teardown(() => lan.close())
 
-const [first, second, third, worker] = [
-  await lan.addMachine(),
-  await lan.addMachine(),
-  await lan.addMachine(),
-  await lan.addMachine(),
-]
+const first = await lan.addMachine()
+const second = await lan.addMachine()
+const third = await lan.addMachine()
+const worker = await lan.addMachine()
 const config = `${t.testdir({
   'keys.yaml': `{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets],
     providers: [{aesgcm: {keys: [{name: one, secret: ${btoa('k'.repeat(32))}}]}}]}]}`,

@@ -22,7 +22,8 @@ t.test(
     flood.raiseTo(3_000)
     await cluster.waitFor('a 429 with Retry-After', 60_000, async () => flood.rejected > 0)
     await cluster.waitFor('status to report overload', 60_000, () => reportsOverload(cluster))
-    const [sinceMs, before] = [cluster.platform.clock.wallMs(), flood.created]
+    const sinceMs = cluster.platform.clock.wallMs()
+    const before = flood.created
     await workload.responseMs()
     const overtaken = flood.created - before
     t.ok(

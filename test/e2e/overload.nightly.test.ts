@@ -6,7 +6,8 @@ import { memoryOf } from '../bench/memory.ts'
 import { E2eCluster } from './cluster.ts'
 import { Flood, reportsOverload } from './flood.ts'
 
-const [nodes, pods] = [500, 10_000]
+const nodes = 500
+const pods = 10_000
 const options = { timeout: 900_000 }
 t.setTimeout(3 * options.timeout)
 
@@ -59,7 +60,8 @@ t.test('a flood and the loss of an apiserver stop neither heartbeats nor work', 
   const flood = new Flood(cluster)
   t.teardown(() => flood.stop())
   const rateOver = async (durationMs: number): Promise<number> => {
-    const [before, startMs] = [flood.created, clock.monotonicMs()]
+    const before = flood.created
+    const startMs = clock.monotonicMs()
     await staysAvailable(t, (elapsedMs) => elapsedMs > durationMs)
     return Math.round((1000 * (flood.created - before)) / (clock.monotonicMs() - startMs))
   }

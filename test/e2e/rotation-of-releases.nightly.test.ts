@@ -39,7 +39,8 @@ for (const commit of [release020, release030, release040, release050])
         .create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'kept' } })
       t.match(await run('down'), { code: 0 })
       await cluster.up()
-      const [before, backup] = [key(), `${scratch}/${commit}.tar`]
+      const before = key()
+      const backup = `${scratch}/${commit}.tar`
       await cluster.mustSkedia('backup', backup)
 
       await cluster.mustSkedia('rotate')

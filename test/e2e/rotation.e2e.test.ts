@@ -93,7 +93,8 @@ void t.test(
 
 /** Records the issuers of its clients. Each apiserver calls it when it starts, and then periodically. */
 async function startExtensionServer(isTrusted: (peer: X509Certificate | undefined) => Promise<boolean>) {
-  const [accepted, refused] = [new Set<string | undefined>(), new Set<string | undefined>()]
+  const accepted = new Set<string | undefined>()
+  const refused = new Set<string | undefined>()
   const own = await createSelfSigned({ commonName: 'meters', dnsNames: ['meters'], ipAddresses: [], days: 1 })
   const options = { cert: own.certificate, key: own.privateKey, requestCert: true, rejectUnauthorized: false }
   const meters = { name: 'meters', kind: 'Meter', namespaced: false, verbs: ['get'] }

@@ -51,12 +51,10 @@ t.teardown(async () => {
 })
 
 void t.test('the old keys are refused on every port after a rotation', { timeout }, async (t) => {
-  const [first, second, third, worker] = [
-    await lan.addMachine(),
-    await lan.addMachine(),
-    await lan.addMachine(),
-    await lan.addMachine(),
-  ]
+  const first = await lan.addMachine()
+  const second = await lan.addMachine()
+  const third = await lan.addMachine()
+  const worker = await lan.addMachine()
   await first.up('--advertise-address', first.address)
   for (const machine of [second, third]) await machine.join(first, 'control-plane')
   await worker.join(first, 'worker')
@@ -82,7 +80,8 @@ void t.test('the old keys are refused on every port after a rotation', { timeout
 
   const old = `${first.dir}-state/old`
   cpSync(`${first.dir}/pki`, old, { recursive: true })
-  const [oldToken, oldJoin] = [await legacyToken(), await first.joinArguments('worker')]
+  const oldToken = await legacyToken()
+  const oldJoin = await first.joinArguments('worker')
   const { processes } = defined(readClusterFile(first.platform.files, first.dir), 'cluster.json')
   const urlOf = (name: string, port: string, path: string) => {
     const spec = defined(

@@ -43,7 +43,8 @@ t.test('tokens follow the keys and the longest lifetime of the signer', { timeou
   }
   const listed = async () => JSON.stringify((await server.request('GET', '/openid/v1/jwks')).body)
 
-  const [first, unused] = [await issue(), await issue()]
+  const first = await issue()
+  const unused = await issue()
   t.ok(await isValid(first))
   t.match(await request(86_400), {
     body: { spec: { expirationSeconds: 7200 } },

@@ -15,7 +15,8 @@ export class WriteLoad {
   start(client: () => ApiClient): void {
     this.#timer = setInterval(() => {
       if (this.#inFlight.size >= inFlightMax) return
-      const [name, startMs] = [`load-${this.#count++}`, performance.now()]
+      const name = `load-${this.#count++}`
+      const startMs = performance.now()
       const write = client()
         .resource(configMaps, 'default')
         .create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } })

@@ -9,6 +9,7 @@ import {
 import { defaultBasePort } from '../../cluster/host/ports.ts'
 import { clusterIdentity } from '../../cluster/state/pki/identities.ts'
 import { readState } from '../../kubelet/state/state-files.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { TlsIdentity } from '../../lib/platform/network.ts'
 import { withTunnel } from '../../lib/platform/node/network/tunnel.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
@@ -103,10 +104,15 @@ export class RealLifeMachine implements Machine {
     const exec = (...command: string[]) => this.#run('runc', 'exec', containerId, '/bin/busybox', ...command)
     return {
       read: (path) => exec('cat', path),
-      write: async (path, text) =>
-        void (await exec('sh', '-c', 'printf %s "$1" | /bin/busybox dd of="$0" conv=fsync', path, text)),
-      remove: async (path) => void (await exec('rm', '-f', path)),
-      crash: async () => void (await this.#run('runc', 'kill', containerId, 'KILL')),
+      write: async (path, text) => {
+        await exec('sh', '-c', 'printf %s "$1" | /bin/busybox dd of="$0" conv=fsync', path, text)
+      },
+      remove: async (path) => {
+        await exec('rm', '-f', path)
+      },
+      crash: async () => {
+        await this.#run('runc', 'kill', containerId, 'KILL')
+      },
       fetch: (url) => exec('timeout', '5', 'wget', '-qO-', url),
     }
   }
@@ -141,20 +147,26 @@ export class RealLifeMachine implements Machine {
       }
     }
     const pids = files.list(`${this.root}/proc`).map(Number).filter(Boolean)
-    return pids.flatMap((pid) => {
-      const [state, parent, ...fields] = read(pid, 'stat')
-        .replace(/^.*\) /, '')
-        .split(' ')
-      const [startTicks, commandLine] = [Number(fields[17]), read(pid, 'cmdline')]
-      // A child has its parent's command line between fork and exec.
-      if (commandLine === '' || (commandLine === read(Number(parent), 'cmdline') && pid !== supervisor?.pid))
-        return []
-      const isSupervisor = supervisor?.pid === pid && supervisor.startTicks === startTicks
-      const name = isSupervisor
-        ? 'supervisor'
-        : specs.find((spec) => isCommandLineOf(spec, commandLine))?.name
-      return name ? { name, pid, startTicks, isPaused: state === 'T' } : []
-    })
+    return pids
+      .map((pid) => {
+        const [state, parent, ...fields] = read(pid, 'stat')
+          .replace(/^.*\) /, '')
+          .split(' ')
+        const startTicks = Number(fields[17])
+        const commandLine = read(pid, 'cmdline')
+        // A child has its parent's command line between fork and exec.
+        if (
+          commandLine === '' ||
+          (commandLine === read(Number(parent), 'cmdline') && pid !== supervisor?.pid)
+        )
+          return undefined
+        const isSupervisor = supervisor?.pid === pid && supervisor.startTicks === startTicks
+        const name = isSupervisor
+          ? 'supervisor'
+          : specs.find((spec) => isCommandLineOf(spec, commandLine))?.name
+        return name ? { name, pid, startTicks, isPaused: state === 'T' } : undefined
+      })
+      .filter(isDefined)
   }
 
   async signal(name: string, signal: string): Promise<void> {
@@ -199,7 +211,9 @@ export class RealLifeMachine implements Machine {
   async copy(directory: string): Promise<(to: string) => Promise<void>> {
     const copy = `${diskDirectory}/copy-${this.#copies++}`
     await this.#run('cp', '-a', directory, copy)
-    return async (to) => void (await this.#sh(`rm -rf ${to}; mv ${copy} ${to}; sync -f ${to}`))
+    return async (to) => {
+      await this.#sh(`rm -rf ${to}; mv ${copy} ${to}; sync -f ${to}`)
+    }
   }
 
   async remove(directory: string): Promise<void> {

@@ -31,7 +31,8 @@ const powerCutScript = `
   ioctl($disk, 0x8004587d, $flag) or die $!;
   kill('KILL', $pid)`
 /** With the journal alone flushed, new files exist and are empty. */
-const [flushesJournal, flushesNothing] = ['1', '2']
+const flushesJournal = '1'
+const flushesNothing = '2'
 
 export class Namespaces {
   readonly #platform: Platform

@@ -58,7 +58,8 @@ export const backendWorkload: Workload = {
       if (index < durableCount || found.has(`batch ${index}`))
         for (const { key, value } of batch) expected.set(toKeyText(key), value)
     const wrong = [...expected.keys(), ...found.keys()].find((key) => {
-      const [one, other] = [expected.get(key), found.get(key)]
+      const one = expected.get(key)
+      const other = found.get(key)
       return one && other ? Buffer.compare(one, other) !== 0 : one !== other
     })
     return wrong && `"${wrong}" is wrong after a checkpoint of ${durableCount} batches`

@@ -31,7 +31,8 @@ export function membersWorkload(count: number): Workload {
     run: (directory, seed, report) =>
       new Members(directory, count).use(async (members) => {
         const random = seededRandom(seed)
-        const [stopAt, startAt] = [20 + random.int(10), 70 + random.int(10)]
+        const stopAt = 20 + random.int(10)
+        const startAt = 70 + random.int(10)
         for (let index = 0; index < writeCount; index += 1) {
           if (index === stopAt) await members.stop(count - 1)
           if (index === (count === 1 ? stopAt : startAt)) await members.start(count - 1)

@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { assert, messageOf } from '../../lib/platform/assert.ts'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { PageCache } from './page-cache.ts'
 import { type FileEvent, traceFiles } from './trace.ts'
@@ -50,7 +51,7 @@ export class PowerCuts {
     for (let round = 0; round < count && points.length > 0; round += 1) {
       const point = points[Math.floor(((round * 0.618_033_988_75) % 1) * points.length)]
       const before = this.#events.slice(0, point)
-      const output = before.flatMap((event) => (event.type === 'output' ? [event.text] : []))
+      const output = before.filter((event) => event.type === 'output').map((event) => event.text)
       const failure = await withScratch(async (directory) => {
         replay(before, ignoredKind).writeTo(directory, random)
         return await workloads[this.#name].check(directory, this.#seed, output).catch(messageOf)
@@ -62,12 +63,14 @@ export class PowerCuts {
 
   #pointsOf(ignoredKind: string | undefined): readonly number[] {
     const cache = new PageCache(ignoredKind)
-    return this.#events.flatMap((event, index) => {
-      cache.apply(event)
-      // LevelDB's diagnostic log is never read.
-      const isIrrelevant = event.type === 'sync-begins' || ('path' in event && event.path.endsWith('/LOG'))
-      return !isIrrelevant && (ignoredKind === undefined || cache.isExposed) ? [index + 1] : []
-    })
+    return this.#events
+      .map((event, index) => {
+        cache.apply(event)
+        // LevelDB's diagnostic log is never read.
+        const isIrrelevant = event.type === 'sync-begins' || ('path' in event && event.path.endsWith('/LOG'))
+        return !isIrrelevant && (ignoredKind === undefined || cache.isExposed) ? index + 1 : undefined
+      })
+      .filter(isDefined)
   }
 }
 

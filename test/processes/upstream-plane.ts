@@ -83,7 +83,8 @@ export class UpstreamPlane {
       days: 1,
     })
     for (const [index, server] of this.#servers.entries()) {
-      const [name, directory] = [`${kind[0]}${index + 1}`, this.#dirOf(index)]
+      const name = `${kind[0]}${index + 1}`
+      const directory = this.#dirOf(index)
       const managerFlags = [
         '--use-service-account-credentials',
         `--root-ca-file=${directory}/ca.crt`,

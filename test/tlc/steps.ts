@@ -181,7 +181,8 @@ class Translator {
 
   #sent(message: Message): void {
     const member = { name: this.#nameOf(message.from) }
-    const [to, { term }] = [this.#nameOf(message.to), message]
+    const to = this.#nameOf(message.to)
+    const { term } = message
     if (message.type === 'vote') this.#step(member, 'SendRequest', term, message.lastIndex, message.lastTerm)
     else if (message.type === 'vote-response') this.#step(member, 'SendVote', to, term)
     // The sender of a snapshot may no longer lead, and then ignores the acknowledgement.
@@ -215,7 +216,8 @@ class Translator {
   }
 
   #confOf({ voters, votersOutgoing, learners, learnersNext }: ConfState): string {
-    const [outgoing, others] = [this.#setOf(votersOutgoing), this.#setOf([...learners, ...learnersNext])]
+    const outgoing = this.#setOf(votersOutgoing)
+    const others = this.#setOf([...learners, ...learnersNext])
     return `[voters |-> ${this.#setOf(voters)}, outgoing |-> ${outgoing}, learners |-> ${others}]`
   }
 

@@ -59,7 +59,10 @@ export async function checkProcesses(jar: string, directory: string): Promise<Tr
 
 /** `trace` has one event of `raft/driver/trace.ts` on each line. */
 export async function checkTrace(jar: string, trace: string, directory: string): Promise<TraceVerdict> {
-  const events = trace.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line)))
+  const events = trace
+    .split('\n')
+    .filter((line) => line !== '')
+    .flatMap((line) => JSON.parse(line))
   const { steps, model } = translate(events, stepsMax)
   const { violated, states } = await runTlc(jar, model, directory)
   const refused = steps[states - 1]

@@ -21,7 +21,8 @@ const { positionals, values } = parseArgs({
     'kubernetes-version': { type: 'string', default: latestVersion },
   },
 })
-const [seed, count] = [Number(values.seed), Number(values.count)]
+const seed = Number(values.seed)
+const count = Number(values.count)
 if (!Number.isInteger(seed) || !Number.isInteger(count) || count < 1)
   throw new Error('--seed must be an integer, and --count a positive one')
 const version = values['kubernetes-version']
@@ -72,7 +73,9 @@ async function searchPods(): Promise<void> {
 
 async function searchSequences(version: KubernetesVersion): Promise<void> {
   const tally = new Map<string, number>()
-  const onDeliberate = (name: string) => void tally.set(name, (tally.get(name) ?? 0) + 1)
+  const onDeliberate = (name: string) => {
+    tally.set(name, (tally.get(name) ?? 0) + 1)
+  }
   let found = 0
   for await (const difference of findSequences({ version, seed, count }, onDeliberate)) {
     found += 1

@@ -22,7 +22,8 @@ export function outcomeOf({ variation, expected, reply: { status, body, warnings
     )
     return `${status}${fields.includes(variation.path.join('.')) ? atField : ''}`
   }
-  const [before, after] = [new Map(leavesOf(expected, '')), new Map(leavesOf(body, ''))]
+  const before = new Map(leavesOf(expected, ''))
+  const after = new Map(leavesOf(body, ''))
   const changes = [...new Set([...before.keys(), ...after.keys()])]
     .sort()
     .filter((path) => before.get(path) !== after.get(path))

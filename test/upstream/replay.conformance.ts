@@ -34,7 +34,8 @@ export function replayConformance(t: Test, features: Features): void {
         const surprises: object[] = []
         for await (const trial of trialsOf(server.send, subject)) {
           const key = keyOf(subject, trial)
-          const [found, wanted] = [outcomeOf(trial), differences.get(key) ?? recorded.get(key)]
+          const found = outcomeOf(trial)
+          const wanted = differences.get(key) ?? recorded.get(key)
           // It is acceptable to name the varied field where upstream names a different one.
           if (found !== wanted && found !== `${wanted}${atField}`) surprises.push({ key, found, wanted })
         }

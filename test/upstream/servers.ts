@@ -53,7 +53,8 @@ export async function startSkedia(features: Features, ...disabledPlugins: string
     },
     wait: (ms) => world.world.run(ms),
     serve: async (request) => {
-      const [address, tls] = [{ host: 'webhook', port: 443 }, world.identity('webhook')]
+      const address = { host: 'webhook', port: 443 }
+      const tls = world.identity('webhook')
       await world.settle(
         world.platformOn('webhook').network.listenHttp({ address, tls, handler: { request } }),
       )

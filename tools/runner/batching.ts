@@ -1,5 +1,6 @@
 /** Combines unit test files into jobs that share a process. `batch.ts` runs each of them. */
 import { readFileSync } from 'node:fs'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 import { moduleOf } from '../sources.ts'
 import type { Job } from './jobs.ts'
 
@@ -27,9 +28,9 @@ export function batched(jobs: readonly Job[]): readonly Job[] {
     if (group.length < filesMax) open.set(key, group)
     else open.delete(key)
   }
-  return groups.flatMap(([first, ...more]) =>
-    first && canShare(first) ? batchOf(first, more) : (first ?? []),
-  )
+  return groups
+    .map(([first, ...more]) => (first && canShare(first) ? batchOf(first, more) : first))
+    .filter(isDefined)
 }
 
 function canShare({ name, step }: Job): boolean {

@@ -1,5 +1,6 @@
 /** The deadline of a job, which a machine that is short of CPU extends. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { isDefined } from '../../lib/platform/narrowing.ts'
 
 /** How many times its timeout a job can take at most. */
 const stretchMax = 20
@@ -19,7 +20,8 @@ export function setDeadline(
   onExpiry: (seconds: number) => void,
 ): () => void {
   const periodSeconds = timeoutSeconds / checksPerTimeout
-  let [checks, used] = [0, 0]
+  let checks = 0
+  let used = 0
   const timer = setInterval(() => {
     const before = used
     used = cpuSeconds()
@@ -37,18 +39,21 @@ export function setDeadline(
  * have process groups of their own. Always 0 without /proc.
  */
 export function cpuSecondsOf(root: number | undefined): number {
-  const all = (existsSync('/proc') ? readdirSync('/proc') : []).filter(Number).flatMap((pid) => {
-    try {
-      const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-      const fields = stat
-        .slice(stat.lastIndexOf(')') + 2)
-        .split(' ')
-        .map(Number)
-      return { pid: Number(pid), parent: fields[1], ticks: fields.slice(11, 15) }
-    } catch {
-      return [] // it has exited
-    }
-  })
+  const all = (existsSync('/proc') ? readdirSync('/proc') : [])
+    .filter(Number)
+    .map((pid) => {
+      try {
+        const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
+        const fields = stat
+          .slice(stat.lastIndexOf(')') + 2)
+          .split(' ')
+          .map(Number)
+        return { pid: Number(pid), parent: fields[1], ticks: fields.slice(11, 15) }
+      } catch {
+        return undefined // it has exited
+      }
+    })
+    .filter(isDefined)
   const tree = new Set(all.filter(({ pid }) => pid === root))
   for (const { pid } of tree) for (const other of all) if (other.parent === pid) tree.add(other)
   return [...tree].flatMap(({ ticks }) => ticks).reduce((sum, one) => sum + one, 0) / ticksPerSecond

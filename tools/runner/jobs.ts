@@ -180,6 +180,7 @@ function staticChecks(): readonly Job[] {
     { ...check('dependencies', 'node_modules/.bin/depcruise', ...moduleNames()), read: readModuleCount },
     check('unused', 'node_modules/.bin/knip', '--no-progress'),
     check('tidy', 'dist/tools/tidy.js'),
+    check('idioms', 'dist/tools/check-idioms.js'),
   ]
 }
 

@@ -13,6 +13,7 @@ import type {
   PodSpec,
   SecurityContext,
 } from '../../../lib/api/types.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Level, LevelVersion } from './policy.ts'
 
 /** A pod or a pod template. */
@@ -79,7 +80,12 @@ function valuesOf(
   read: (context: SecurityContext | PodSecurityContext) => string | undefined,
 ): readonly string[] {
   const contexts = [pod.spec.securityContext, ...containersOf(pod).map((each) => each.securityContext)]
-  return distinct(contexts.flatMap((context) => (context === undefined ? [] : (read(context) ?? []))))
+  return distinct(
+    contexts
+      .filter((context) => context !== undefined)
+      .map((context) => read(context))
+      .filter(isDefined),
+  )
 }
 
 const profileTypes = ['RuntimeDefault', 'Localhost']
@@ -140,7 +146,7 @@ function hostPaths({ spec }: PodLike): Violation | undefined {
 
 function hostPorts(pod: PodLike): Violation | undefined {
   const portsOf = ({ ports }: AnyContainer): readonly string[] =>
-    (ports ?? []).flatMap(({ hostPort = 0 }) => (hostPort === 0 ? [] : [String(hostPort)]))
+    (ports ?? []).filter(({ hostPort = 0 }) => hostPort !== 0).map(({ hostPort = 0 }) => String(hostPort))
   const bad = containersOf(pod).filter((container) => portsOf(container).length > 0)
   if (bad.length === 0) return undefined
   const ports = distinct(bad.flatMap(portsOf))
@@ -303,10 +309,16 @@ const allowedVolumes = new Set([
 ])
 
 function restrictedVolumes({ spec }: PodLike): Violation | undefined {
-  const bad = (spec.volumes ?? []).flatMap(({ name, ...sources }) => {
-    const types = Object.entries(sources).flatMap(([type, value]) => (value === undefined ? [] : [type]))
-    return types.some((type) => allowedVolumes.has(type)) ? [] : [{ name, type: types[0] ?? 'unknown' }]
-  })
+  const bad = (spec.volumes ?? [])
+    .map(({ name, ...sources }) => {
+      const types = Object.entries(sources)
+        .filter(([, value]) => value !== undefined)
+        .map(([type]) => type)
+      return types.some((type) => allowedVolumes.has(type))
+        ? undefined
+        : { name, type: types[0] ?? 'unknown' }
+    })
+    .filter(isDefined)
   if (bad.length === 0) return undefined
   const types = distinct(bad.map(({ type }) => type))
   const detail = [
@@ -382,7 +394,8 @@ export function violationsOf(
   const inForce = controls[level].filter(({ since = 0 }) => since <= minor)
   return inForce
     .filter(({ check }) => !inForce.some(({ replaces }) => replaces === check))
-    .flatMap(({ check }) => check(pod, minor) ?? [])
+    .map(({ check }) => check(pod, minor))
+    .filter(isDefined)
 }
 
 /** Formats violations as `host namespaces (hostPID=true), privileged (…)`. */

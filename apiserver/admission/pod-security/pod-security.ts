@@ -177,7 +177,8 @@ export function namespaceWarnings(
     names,
     ([reasons, all]) => `${all.sort()[0] ?? ''}${others(all.length - 1)}: ${reasons}`,
   )
-  const [text, level] = [JSON.stringify(namespace), JSON.stringify(policyText(enforce))]
+  const text = JSON.stringify(namespace)
+  const level = JSON.stringify(policyText(enforce))
   return [
     ...(checked.length === running.length
       ? []

@@ -45,8 +45,10 @@ export function policyOf(
 ): { readonly policy: Policy; readonly problems: readonly LabelProblem[] } {
   const problems: LabelProblem[] = []
   const read = (mode: Mode): LevelVersion => {
-    const [levelKey, versionKey] = [`${prefix}${mode}`, `${prefix}${mode}-version`]
-    const [levelText, versionText] = [labels[levelKey], labels[versionKey]]
+    const levelKey = `${prefix}${mode}`
+    const versionKey = `${prefix}${mode}-version`
+    const levelText = labels[levelKey]
+    const versionText = labels[versionKey]
     const level = levels.find((each) => each === levelText)
     if (levelText !== undefined && level === undefined) {
       const message = 'must be one of privileged, baseline, restricted'
@@ -64,7 +66,9 @@ export function policyOf(
       version: isVersion ? (versionText ?? fallback.version) : 'latest',
     }
   }
-  const [enforce, audit, warn] = [read('enforce'), read('audit'), read('warn')]
+  const enforce = read('enforce')
+  const audit = read('audit')
+  const warn = read('warn')
   // The warn level defaults to the enforce level, so a workload whose pods would be rejected gets a warning.
   const followsEnforce =
     labels[`${prefix}enforce`] === enforce.level &&

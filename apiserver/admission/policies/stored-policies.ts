@@ -6,6 +6,7 @@ import type {
 import { CompileError } from '../../../lib/api/cel/errors.ts'
 import type { Kind } from '../../../lib/api/kind.ts'
 import type { Named } from '../../../lib/api/persisted.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { listObjectsOf, type Lookup } from '../lookup.ts'
 
 export interface BoundPolicy<P extends AdmissionPolicy, B extends PolicyBinding, Compiled> {
@@ -33,12 +34,14 @@ export function boundPolicies<P extends AdmissionPolicy, B extends PolicyBinding
   return async () => {
     const all = await listObjectsOf(lookup, kinds.bindings, undefined)
     if (all.length === 0) return []
-    return (await listObjectsOf(lookup, kinds.policies, undefined)).flatMap((policy) => {
-      const bindings = all.filter(({ spec }) => spec?.policyName === policy.metadata.name)
-      if (bindings.length === 0) return []
-      const program = programs.get(policy) ?? programOf(policy)
-      programs.set(policy, program)
-      return [{ policy, program, bindings }]
-    })
+    return (await listObjectsOf(lookup, kinds.policies, undefined))
+      .map((policy) => {
+        const bindings = all.filter(({ spec }) => spec?.policyName === policy.metadata.name)
+        if (bindings.length === 0) return undefined
+        const program = programs.get(policy) ?? programOf(policy)
+        programs.set(policy, program)
+        return { policy, program, bindings }
+      })
+      .filter(isDefined)
   }
 }

@@ -92,7 +92,8 @@ export function readReview(
 ): ReviewResponse {
   const isV1 = expected.version === 'v1'
   const wanted = `admission.k8s.io/${expected.version}`
-  const [apiVersion, kind] = [fieldOf(body, 'apiVersion'), fieldOf(body, 'kind')]
+  const apiVersion = fieldOf(body, 'apiVersion')
+  const kind = fieldOf(body, 'kind')
   if (apiVersion !== wanted || kind !== 'AdmissionReview') {
     const got = `${String(apiVersion ?? '')}, Kind=${String(kind ?? '')}`
     throw new Error(`expected webhook response of ${wanted}, Kind=AdmissionReview, got ${got}`)

@@ -119,7 +119,8 @@ function queuingOf(queuing: QueuingConfiguration | undefined): Queuing {
 
 /** By precedence, then by name. */
 function compareSchemas(one: Named<FlowSchema>, other: Named<FlowSchema>): number {
-  const [a, b] = [one, other].map(({ spec }) => spec?.matchingPrecedence ?? precedenceDefault)
-  if (a !== b) return (a ?? 0) - (b ?? 0)
+  const precedence = one.spec?.matchingPrecedence ?? precedenceDefault
+  const otherPrecedence = other.spec?.matchingPrecedence ?? precedenceDefault
+  if (precedence !== otherPrecedence) return precedence - otherPrecedence
   return one.metadata.name < other.metadata.name ? -1 : 1
 }

@@ -36,7 +36,9 @@ export async function serveFixtures(
         close: async () => {},
       }
     },
-    executeCommand: async (command) => void commands.push(command),
+    executeCommand: async (command) => {
+      commands.push(command)
+    },
     trace: () => emptyTrace,
     logOf: (name) => name,
   }

@@ -1,4 +1,5 @@
 /** Fixture frames and objects for tests that need no cluster. */
+
 import type { Frame, Hello, Member, ObjectRow } from '../protocol.ts'
 
 export const hello: Hello = {
@@ -36,9 +37,9 @@ export function frameAt(tick: number, memberCount = 3): Frame {
     leader,
     toleratesLosing: (memberCount - 1) / 2 - (tick < killedTick ? 0 : 1),
     members: names.map((name) => memberAt(tick, name, leader)),
-    messages: names.flatMap((to) =>
-      leader && to !== leader ? { from: leader, to, kind: 'entries', count: 12 } : [],
-    ),
+    messages: leader
+      ? names.filter((to) => to !== leader).map((to) => ({ from: leader, to, kind: 'entries', count: 12 }))
+      : [],
     processes: Object.entries(kinds).map(([name, kind]) => ({ name, kind, pid: 7, state: 'ready' })),
     caches: [
       { apiserver: 'a1', revision: tick * 12, staleMs: 0 },

@@ -232,8 +232,20 @@ export function fakeShell(
     entry: '/skedia/bin/skedia.js',
     program: 'skedia',
     root: '/skedia',
-    stdout: { isTty: false, columns: () => 100, write: (text) => void out.push(text) },
-    stderr: { isTty: false, columns: () => 100, write: (text) => void err.push(text) },
+    stdout: {
+      isTty: false,
+      columns: () => 100,
+      write: (text) => {
+        out.push(text)
+      },
+    },
+    stderr: {
+      isTty: false,
+      columns: () => 100,
+      write: (text) => {
+        err.push(text)
+      },
+    },
     onSignal: () => () => {},
     exit: (code) => {
       throw new Error(`exit ${code}`)

@@ -9,10 +9,9 @@ export async function clientFaultConformance(t: Test, cluster: Cluster): Promise
   const { client, faults, requests } = await cluster.connect()
   const secrets = client.resource(resources.secrets, 'default')
   const counts = new Set<number>()
-  await cluster.invariant(
-    'counts Secrets',
-    (state) => void counts.add(state.list('Secret', 'default').length),
-  )
+  await cluster.invariant('counts Secrets', (state) => {
+    counts.add(state.list('Secret', 'default').length)
+  })
 
   faults.loseResponse({ verb: 'create' })
   const first = await direct.create(secret('first'))

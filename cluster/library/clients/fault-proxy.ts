@@ -13,6 +13,7 @@ import { readAll } from '../../../lib/platform/async/read-all.ts'
 import type { ApiObject } from '../../../lib/client/index.ts'
 import { responseBytesMax } from '../../../lib/client/transport.ts'
 import type { Clock } from '../../../lib/platform/clock.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { HttpClientResponse } from '../../../lib/platform/network.ts'
 import { PullSource } from '../../../lib/platform/async/pull-source.ts'
 import type { ApiCall, Send } from '../backend.ts'
@@ -341,7 +342,7 @@ function acceptingJson(call: ApiCall): ApiCall {
 }
 
 function uidsIn({ items = [], metadata, details }: ResponseBody): readonly string[] {
-  return [metadata, details, ...items.map((item) => item.metadata)].flatMap((one) => one?.uid ?? [])
+  return [metadata, details, ...items.map((item) => item.metadata)].map((one) => one?.uid).filter(isDefined)
 }
 
 function timeoutResponse(): HttpClientResponse {

@@ -122,6 +122,8 @@ export function startFunction(
     exit.resolve(reason)
   }
   const tasks = new TaskGroup((error) => end(`threw "${messageOf(error)}"`))
-  tasks.run('set up', async () => void (await setUp(createControllerContext(own, { client, tasks, log }))))
+  tasks.run('set up', async () => {
+    await setUp(createControllerContext(own, { client, tasks, log }))
+  })
   return { exited: exit.promise, kill: () => end('was killed'), isBusy: () => false }
 }

@@ -61,10 +61,8 @@ function connect(
   tls: TlsIdentity,
   userAgent: string,
 ): PooledApiClient {
-  const [servers, localServer] = [
-    apiservers.map(apiserverUrl),
-    localApiserver && apiserverUrl(localApiserver),
-  ]
+  const servers = apiservers.map(apiserverUrl)
+  const localServer = localApiserver && apiserverUrl(localApiserver)
   return createApiClient(platform, { servers, localServer, tls, userAgent, isEager })
 }
 

@@ -4,6 +4,7 @@
  */
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { DeadlineExceeded, livenessClock, sleep } from '../../../lib/platform/clock.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { type StoreClient, StoreError } from '../../../store/client/index.ts'
 import { CliError, describeError } from '../../../lib/component/cli-error.ts'
 import { isWorker, type MachineRecord, type Registry } from '../../definition/cluster-file.ts'
@@ -162,7 +163,11 @@ export class MachineAgent implements RemoteMachines {
 
   async announce(): Promise<void> {
     const inFlight = () =>
-      Promise.all(this.reachable().flatMap((number) => this.#exchanges.get(number) ?? []))
+      Promise.all(
+        this.reachable()
+          .map((number) => this.#exchanges.get(number))
+          .filter(isDefined),
+      )
     await this.#observe()
     await inFlight()
     this.#exchangeAll()

@@ -143,7 +143,8 @@ async function admit(
 ): Promise<JoinGrant> {
   const role = verifyJoinToken(managed.platform, managed, token)
   const field = (name: string) => String(valueAt(body, [name]))
-  const [address, secretDigest] = [field('address'), field('secretDigest')]
+  const address = field('address')
+  const secretDigest = field('secretDigest')
   const nodeName = valueAt(body, ['nodeName']) === undefined ? undefined : field('nodeName')
   if (
     !isMachineAddress(address) ||

@@ -14,7 +14,9 @@ const greeter = `net.createServer((socket) => socket.on('error', () => {}).end('
 /** A request to listen on a port that `occupant` still holds, for one backend in another process. */
 async function prepare(t: Test) {
   const backend = spawn(process.execPath, ['-e', greeter])
-  t.teardown(() => void backend.kill())
+  t.teardown(() => {
+    backend.kill()
+  })
   const [port] = await once(backend.stdout, 'data')
   const occupant = await platform.network.listenBytes({ address: { host, port: 0 }, onConnection: () => {} })
   const open: BalancerRequest = {

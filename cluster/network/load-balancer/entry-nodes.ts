@@ -6,6 +6,7 @@
  */
 import type { NetworkPolicy, Pod } from '../../../lib/api/types.ts'
 import { admitsHost, policyPodOf, type Target } from '../../../addons/proxy/index.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 
 export interface IngressView {
   /** The source address of the host's connections to pods. */
@@ -37,7 +38,7 @@ export function entryChooserOf({
   policies,
   pods,
 }: IngressView): (route: Route) => readonly string[] {
-  const known = pods.flatMap((pod) => policyPodOf(pod) ?? [])
+  const known = pods.map((pod) => policyPodOf(pod)).filter(isDefined)
   const podAt = new Map(known.flatMap((pod) => pod.addresses.map((address) => [address, pod])))
   return ({ protocol, targets, gateways }) => {
     const countFrom = (source: string): number =>

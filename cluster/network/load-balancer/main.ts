@@ -152,7 +152,8 @@ async function untilReady(
 
 /** Started only after an apiserver is ready, so that it does not delay the load balancer. */
 async function startHostServices(platform: Platform, flags: FrontFlags): Promise<Publisher> {
-  const [names, ports] = [await relayNames(platform, flags), await publishPorts(platform, flags)]
+  const names = await relayNames(platform, flags)
+  const ports = await publishPorts(platform, flags)
   return {
     failure: () => ports?.failure(),
     close: async () => {

@@ -68,7 +68,9 @@ void t.test('a connection to loopback is forwarded to a node that accepts it', a
   const { process: n2 } = world.client('n2')
   await n2.platform.network.listenBytes({
     address: { host: 'n2', port: 30080 },
-    onConnection: (connection) => void connection.write(new TextEncoder().encode('hello')),
+    onConnection: (connection) => {
+      void connection.write(new TextEncoder().encode('hello'))
+    },
   })
   world.api.set(services, serviceOf('web', 30080))
   await world.run(500)
@@ -84,7 +86,9 @@ void t.test('a busy port causes an event and is retried', async (t) => {
   const { process: n1 } = world.client('n1')
   await n1.platform.network.listenBytes({
     address: { host: 'n1', port: 30081 },
-    onConnection: (connection) => void connection.write(new TextEncoder().encode('web')),
+    onConnection: (connection) => {
+      void connection.write(new TextEncoder().encode('web'))
+    },
   })
   const other = await platform.network.listenBytes({
     address: { host: 'localhost', port: 30081 },
@@ -123,7 +127,9 @@ async function greet(world: TestWorld, host: string, ports: readonly number[]): 
   for (const port of ports)
     await network.listenBytes({
       address: { host, port },
-      onConnection: (connection) => void connection.write(new TextEncoder().encode(`${host}:${port}`)),
+      onConnection: (connection) => {
+        void connection.write(new TextEncoder().encode(`${host}:${port}`))
+      },
     })
 }
 
@@ -194,7 +200,8 @@ void t.test("a hostPort passes to its pod's successor, although an older pod wai
 void t.test(
   'a terminating pod gives up its hostPort, and keeps its open flows during a rollout',
   async (t) => {
-    const [old, ip] = [revisionOf('a-1', true), ({ ip }: { readonly ip: string }) => ip]
+    const old = revisionOf('a-1', true)
+    const ip = ({ ip }: { readonly ip: string }) => ip
     const beside = (...others: readonly Pod[]) => {
       const [port] = portsOf('127.0.0.1', [], [old, ...others])
       return [port?.targets.map(ip), port?.serving.map(ip)]
@@ -228,7 +235,8 @@ void t.test('on all addresses, source ranges and the address of a hostPort still
 })
 
 const clusterIP = '10.96.0.7'
-const [onN1, onN2] = [{ ip: '10.244.1.5' }, { ip: '10.244.2.5', nodeName: 'n2' }]
+const onN1 = { ip: '10.244.1.5' }
+const onN2 = { ip: '10.244.2.5', nodeName: 'n2' }
 const terminating = { ready: false, serving: true, terminating: true }
 
 void t.test(
@@ -347,7 +355,9 @@ void t.test(
     }
     const ask = async (port: number) => {
       let answer = ''
-      const onDatagram = (bytes: Uint8Array) => void (answer = new TextDecoder().decode(bytes))
+      const onDatagram = (bytes: Uint8Array) => {
+        answer = new TextDecoder().decode(bytes)
+      }
       const client = await platform.network.openDatagrams({
         address: { host: 'localhost', port },
         onDatagram,

@@ -121,7 +121,8 @@ class PortPublisher implements Publisher {
   }
 
   start(): void {
-    const [queue, addresses] = [this.#queue, this.#addresses]
+    const queue = this.#queue
+    const addresses = this.#addresses
     this.#follow(this.#services, (service) => isPublished(service) && service)
     this.#follow(
       this.#nodes,
@@ -154,7 +155,9 @@ class PortPublisher implements Publisher {
 
   /** Syncs whenever `factsOf(object)` changes. `factsOf` returns a falsy value for an irrelevant object. */
   #follow<T>(informer: Informer<T>, factsOf: (object: T) => unknown): Informer<T> {
-    const touchIf = (isRelevant: unknown): void => void (isRelevant && this.#queue.add('all'))
+    const touchIf = (isRelevant: unknown): void => {
+      if (isRelevant) this.#queue.add('all')
+    }
     informer.onChange({
       add: (object) => touchIf(factsOf(object)),
       update: (previous, next) => touchIf(factsOf(previous) !== factsOf(next)),
@@ -169,7 +172,8 @@ class PortPublisher implements Publisher {
     this.#hasIngressBlocks = this.#policies?.list().some(hasIngressBlock) ?? false
     const names = this.#nodes
       .list()
-      .flatMap((node) => (addressOf(node) ? node.metadata.name : []))
+      .filter((node) => addressOf(node))
+      .map((node) => node.metadata.name)
       .filter((name) => !this.#pods.has(name) && (this.#hasIngressBlocks || name === (nodeName ?? name)))
     for (const name of names) {
       const informer = informers.for(pods, { fieldSelector: `spec.nodeName=${name}` }).stale
@@ -265,7 +269,8 @@ class PortPublisher implements Publisher {
       ? `${subject} is not served: ${problem}. Until then, ${alternative}`
       : `${subject} is served`
     const key = `${owner.metadata.uid} ${message}`
-    const [nowMs, lastMs] = [this.#platform.clock.monotonicMs(), this.#reported.get(key)]
+    const nowMs = this.#platform.clock.monotonicMs()
+    const lastMs = this.#reported.get(key)
     const isDue = lastMs === undefined || (problem !== undefined && nowMs - lastMs > repeatEventMs)
     reported.set(key, isDue ? nowMs : lastMs)
     if (problem) this.#queue.addAfter('all', retryMs)

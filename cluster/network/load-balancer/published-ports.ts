@@ -10,6 +10,7 @@ import { isInBlock, parseIpAddress, parseIpBlock } from '../../../lib/api/meta/i
 import type { Node, Pod, Service } from '../../../lib/api/persisted.ts'
 import type { EndpointSlice, ServicePort } from '../../../lib/api/types.ts'
 import { isBalancerNode } from '../../../controllers/cloud/index.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { type Address, formatAddress } from '../../../lib/platform/network.ts'
 import { isLoopback } from '../../../lib/platform/host/resolver-file.ts'
 import {
@@ -159,16 +160,20 @@ function destinationsIn(
   const addresses = new Map(real.map((node) => [node.metadata.name, addressOf(node)]))
   const endpoints = slices.flatMap((slice) => slice.endpoints ?? [])
   const nodeAt = new Map(
-    endpoints.flatMap(({ addresses: [ip], nodeName }) => (nodeName ? [[ip, addresses.get(nodeName)]] : [])),
+    endpoints
+      .map(({ addresses: [ip], nodeName }) =>
+        nodeName ? ([ip, addresses.get(nodeName)] as const) : undefined,
+      )
+      .filter(isDefined),
   )
   const located = (all: readonly Target[] = []) =>
     all.map((target) => ({ ...target, node: nodeAt.get(target.ip) }))
   const entries = real.filter(isEntry)
   const excluded = new Set(real.filter((node) => !isEntry(node)).map(addressOf))
   // Prefer the Ready nodes, because the others may have outdated rules.
-  const gateways = (entries.some(isReady) ? entries.filter(isReady) : entries).flatMap(
-    (node) => addressOf(node) ?? [],
-  )
+  const gateways = (entries.some(isReady) ? entries.filter(isReady) : entries)
+    .map((node) => addressOf(node))
+    .filter(isDefined)
   const chooseEntries = ingress && entryChooserOf(ingress)
   return ({ metadata, spec }, { name = '', protocol = 'TCP', nodePort }) => {
     const id = `${metadata.namespace}/${metadata.name}/${protocolOf(protocol)}/${name}`
@@ -221,26 +226,28 @@ function ofPod({ host, nodes }: ClusterView, owner: Pod): readonly PortClaim[] {
   const ports = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].flatMap(
     (one) => one.ports ?? [],
   )
-  return ports.flatMap(({ protocol = 'TCP', hostPort, hostIP = '', containerPort }): readonly PortClaim[] => {
-    if (!hostPort || (protocol !== 'TCP' && protocol !== 'UDP')) return []
-    // A hostPort with a `hostIP` must not become reachable at other addresses, so it stays on the loopback.
-    const isUnbound = ['', '0.0.0.0', '::'].includes(hostIP)
-    const serving = [{ ip, port: containerPort, node: status.hostIP }]
-    const port: PublishedPort = {
-      id: workloadOf(owner),
-      kind: 'HostPort',
-      protocol,
-      listen: { host: isUnbound || isLoopback(host) ? host : '127.0.0.1', port: hostPort },
-      targets: isPodReady(owner) ? serving : [],
-      serving,
-      affinitySeconds: undefined,
-      sourceRanges: [],
-    }
-    const node = nodes.find((one) => one.metadata.name === spec?.nodeName)
-    const isLeaving = metadata.deletionTimestamp !== undefined || (node !== undefined && !isReady(node))
-    const alternative = portForward(`pod/${metadata.name}`, metadata.namespace, containerPort)
-    return [{ port, owner, alternative, isLeaving }]
-  })
+  return ports
+    .map(({ protocol = 'TCP', hostPort, hostIP = '', containerPort }): PortClaim | undefined => {
+      if (!hostPort || (protocol !== 'TCP' && protocol !== 'UDP')) return undefined
+      // A hostPort with a `hostIP` must not become reachable at other addresses, so it stays on the loopback.
+      const isUnbound = ['', '0.0.0.0', '::'].includes(hostIP)
+      const serving = [{ ip, port: containerPort, node: status.hostIP }]
+      const port: PublishedPort = {
+        id: workloadOf(owner),
+        kind: 'HostPort',
+        protocol,
+        listen: { host: isUnbound || isLoopback(host) ? host : '127.0.0.1', port: hostPort },
+        targets: isPodReady(owner) ? serving : [],
+        serving,
+        affinitySeconds: undefined,
+        sourceRanges: [],
+      }
+      const node = nodes.find((one) => one.metadata.name === spec?.nodeName)
+      const isLeaving = metadata.deletionTimestamp !== undefined || (node !== undefined && !isReady(node))
+      const alternative = portForward(`pod/${metadata.name}`, metadata.namespace, containerPort)
+      return { port, owner, alternative, isLeaving }
+    })
+    .filter(isDefined)
 }
 
 /**
@@ -262,7 +269,7 @@ function withReplicas(claim: PortClaim, _index: number, all: readonly PortClaim[
   const replicas = all.filter(({ port }) => areReplicas(claim.port, port))
   const serving = replicas.flatMap(({ port }) => port.serving)
   const ready = replicas.flatMap(({ port }) => port.targets)
-  const staying = replicas.flatMap(({ port, isLeaving }) => (isLeaving ? [] : port.targets))
+  const staying = replicas.filter(({ isLeaving }) => !isLeaving).flatMap(({ port }) => port.targets)
   const targets = [staying, ready].find((some) => some.length > 0) ?? serving
   return { ...claim, port: { ...claim.port, targets, serving } }
 }
@@ -272,7 +279,8 @@ function isBalanced({ spec }: Service): boolean {
 }
 
 function contains(cidr: string, text: string): boolean {
-  const [block, address] = [parseIpBlock(cidr), parseIpAddress(text)]
+  const block = parseIpBlock(cidr)
+  const address = parseIpAddress(text)
   return block !== undefined && address !== undefined && isInBlock(block, address)
 }
 

@@ -60,7 +60,8 @@ export class SilentNodes {
     state.dueMs = Number.POSITIVE_INFINITY
     this.#nodes.set(host, state)
     this.#tasks.run('probe', async (signal) => {
-      const [before, responds] = [state.health, await this.#responds(host, signal)]
+      const before = state.health
+      const responds = await this.#responds(host, signal)
       if (!responds) state.recoveredMs = nowMs + recoveryMs
       state.health = responds ? (nowMs < state.recoveredMs ? 'recovering' : 'up') : 'silent'
       // Half a period, so that a caller who asks once per period causes a probe each time.

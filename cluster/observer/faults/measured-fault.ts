@@ -4,6 +4,7 @@
  */
 
 import { toHex } from '../../../lib/platform/encoding/hex.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
 import type { FoundCluster } from '../../state/directory/location.ts'
@@ -43,7 +44,8 @@ export async function measureFault(
 ): Promise<FaultReport> {
   const { clock } = platform
   const run = toHex(platform.random.bytes(4))
-  const [store, api] = [storeWriter(platform, found, run), apiWriter(platform, found, run)]
+  const store = storeWriter(platform, found, run)
+  const api = apiWriter(platform, found, run)
   const probes = [store.probe, api.probe]
   try {
     for (const probe of probes) probe.start()
@@ -80,7 +82,14 @@ export async function measureFault(
 
 async function warmUp({ clock }: Platform, probes: readonly WriteProbe[], unmeasured: string): Promise<void> {
   if (await waitForWrites(clock, probes, clock.monotonicMs(), warmUpTimeoutMs)) return
-  const reason = probes.flatMap((probe) => probe.records().flatMap((record) => record.error ?? [])).at(-1)
+  const reason = probes
+    .flatMap((probe) =>
+      probe
+        .records()
+        .map((record) => record.error)
+        .filter(isDefined),
+    )
+    .at(-1)
   throw new CliError({
     code: 'E_NO_QUORUM',
     message: 'writes are already failing, so the failover cannot be measured',

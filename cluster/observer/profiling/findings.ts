@@ -115,7 +115,8 @@ function healthLines({ samples, pauses }: DoctorProfile): readonly string[] {
 
 /** Divides `total` among the names by their weight. The largest comes first. */
 function sumBy(stacks: readonly Stack[], nameOf: (stack: Stack) => string, total: number): readonly Row[] {
-  const [sums, scale] = [new Map<string, number>(), total / (weightOf(stacks) || 1)]
+  const sums = new Map<string, number>()
+  const scale = total / (weightOf(stacks) || 1)
   for (const stack of stacks) {
     const name = nameOf(stack)
     sums.set(name, (sums.get(name) ?? 0) + stack.weight * scale)

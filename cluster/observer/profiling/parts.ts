@@ -1,4 +1,5 @@
 /** Says which part of Skedia, and which function, a call stack counts for. */
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { sourceRoot } from '../../../lib/platform/node/profiling/source-names.ts'
 import type { Stack } from '../../../lib/platform/node/profiling/stacks.ts'
 
@@ -45,7 +46,10 @@ export function partOf({ frames }: Stack): string {
 export function functionOf({ frames }: Stack): string {
   const leaf = frames.at(-1)
   const caller = leaf?.url ? undefined : frames.findLast(isComponent)
-  return [leaf, caller].flatMap((frame) => (frame ? nameOf(frame) : [])).join(' in ')
+  return [leaf, caller]
+    .map((frame) => (frame ? nameOf(frame) : undefined))
+    .filter(isDefined)
+    .join(' in ')
 }
 
 /** All I/O passes through `lib/platform/` and `lib/faults/`, so their frames do not identify a component. */

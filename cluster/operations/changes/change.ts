@@ -104,7 +104,14 @@ async function observe(managed: ManagedCluster, change: Change, timeoutMs: numbe
 async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: number): Promise<void> {
   const { platform, supervisor } = managed
   const onStore = (call: (calls: ClusterCalls) => Promise<unknown>) =>
-    withStoreMember(platform, managed, async ({ calls }) => void (await call(calls)), timeoutMs)
+    withStoreMember(
+      platform,
+      managed,
+      async ({ calls }) => {
+        await call(calls)
+      },
+      timeoutMs,
+    )
   switch (step.kind) {
     case 'define':
       return managed.update((cluster) => replan(cluster, step.changes))

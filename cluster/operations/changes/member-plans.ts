@@ -1,4 +1,5 @@
 /** Plans the addition, removal and replacement of this machine's store members. Pure. */
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { formatAddress } from '../../../lib/platform/network.ts'
 import type { ListedMember } from '../../../store/index.ts'
 import { type Membership, numberOf, numbersOfKind } from '../../definition/cluster-file.ts'
@@ -134,10 +135,12 @@ function planSafety({ status }: Facts, change: 'add' | 'remove', name: string): 
 /** The apiservers whose flags lack a member. They discover the store only through the members in those. */
 function apiserversToRestart({ cluster, processes }: Facts, { completed }: Progress): readonly string[] {
   const addresses = membersOf(cluster).map(({ client }) => formatAddress(client))
-  return processes.flatMap(({ view: { name, kind, args } }) => {
-    const isCurrent = addresses.every((address) => args?.join().includes(address))
-    return kind === 'apiserver' && (!isCurrent || completed.includes(`restart ${name}`)) ? name : []
-  })
+  return processes
+    .map(({ view: { name, kind, args } }) => {
+      const isCurrent = addresses.every((address) => args?.join().includes(address))
+      return kind === 'apiserver' && (!isCurrent || completed.includes(`restart ${name}`)) ? name : undefined
+    })
+    .filter(isDefined)
 }
 
 function membershipOf({ cluster }: Facts): Membership {

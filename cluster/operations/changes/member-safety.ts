@@ -1,5 +1,6 @@
 /** Refuses membership changes that would endanger the quorum, and names the safe step. */
 import { type Clock, sleep } from '../../../lib/platform/clock.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { returnOf } from '../obstacles.ts'
 import { CliError, type ErrorCode, type Fix } from '../../../lib/component/cli-error.ts'
 import { membersMax } from '../../definition/cluster-plan.ts'
@@ -26,7 +27,7 @@ export async function requireSafe(
     const status = await observe()
     const refusal = refusalOf(status, change, name)
     if (refusal === undefined) return
-    const terms = new Set(status.members.flatMap(({ term }) => term ?? []))
+    const terms = new Set(status.members.map(({ term }) => term).filter(isDefined))
     if (terms.size < 2 || clock.monotonicMs() >= endMs) throw refusal
   }
 }

@@ -133,9 +133,9 @@ class Rebuilder {
   facts(): RebuildFacts {
     const { source, cluster } = this.#parts.material ?? {}
     return {
-      active: this.#storeUsers().flatMap(({ name, phase }) =>
-        phase === 'stopped' || phase === 'down' ? [] : name,
-      ),
+      active: this.#storeUsers()
+        .filter(({ phase }) => phase !== 'stopped' && phase !== 'down')
+        .map(({ name }) => name),
       survivor: source && 'survivor' in source ? source.survivor : undefined,
       rivals: this.#parts.managed?.supervisor.remote?.state().rebuilding ?? [],
       founders: (source && cluster?.membership?.founders) ?? [],
@@ -152,11 +152,12 @@ class Rebuilder {
         return
       case 'copy': {
         const check = () => this.#parts.signal?.throwIfAborted()
-        return void (await copyMember(platform, this.#running(), {
+        await copyMember(platform, this.#running(), {
           name: step.member,
           to: `${this.#staging}/copy`,
           check,
-        }))
+        })
+        return
       }
       case 'salvage':
         return this.#salvage(step.member)
@@ -264,7 +265,8 @@ class Rebuilder {
     const { platform, dir } = this.#site
     const { files } = platform
     const keep = (name: string, replacement?: Uint8Array) => {
-      const [path, kept] = [`${dir}/${name}`, `${this.#intent.aside}/${name}`]
+      const path = `${dir}/${name}`
+      const kept = `${this.#intent.aside}/${name}`
       if (!files.exists(path) || files.exists(kept)) return
       const bytes = files.readBytes(path)
       if (replacement === undefined || Buffer.compare(bytes, replacement) !== 0) this.#write(kept, bytes)

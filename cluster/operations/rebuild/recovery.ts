@@ -2,6 +2,7 @@
  * `skedia recover`: rebuilds the store from one surviving member after a majority is lost. The new store has
  * a new cluster id, which locks out old members, and higher revisions, which makes every watcher list again.
  */
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
 import { affecting, obstaclesIn, requireNoObstacle } from '../obstacles.ts'
 import { type ClusterFile, numberOf } from '../../definition/cluster-file.ts'
@@ -70,9 +71,9 @@ export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPla
     revision,
     lastIndex,
     unreachable: unreachable.map((row) => row.name),
-    withData: worthStarting.flatMap((row) =>
-      hasMemberData(platform, dir, row.name) && !row.dataLost ? row.name : [],
-    ),
+    withData: worthStarting
+      .filter((row) => hasMemberData(platform, dir, row.name) && !row.dataLost)
+      .map((row) => row.name),
     possibleQuorum:
       remote.length >= majority
         ? remote.map(({ address }) => address)
@@ -133,7 +134,8 @@ function chooseSurvivor(cluster: ClusterFile, members: readonly Observation[]) {
   )
   // The user chooses a forked member's history by stopping all other members.
   const [best] = (intact.length > 0 ? intact : members.filter(isForked))
-    .flatMap((one) => memberStatusOf(one) ?? [])
+    .map((one) => memberStatusOf(one))
+    .filter(isDefined)
     .map(logEndOf)
     .sort((one, other) => byNewestLog(one, other) || Number(isRemote(one)) - Number(isRemote(other)))
   if (best === undefined) throw refusal('no running member has data', { command: 'skedia status' })

@@ -3,6 +3,7 @@
  *
  *     stage ═ commit ═ stop the controllers ─ replace the objects and volumes ─ start them ─ clean up
  */
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { planReady, type Facts } from '../changes/change-step.ts'
 import type { Progress } from '../../state/directory/journal.ts'
 import { once, type Step, type Wait } from '../step.ts'
@@ -32,7 +33,8 @@ export function planReset(facts: ResetFacts, progress: Progress): ResetStep | Wa
   }
   const steps = facts.processes
     .filter(({ view }) => view.phase === 'stopped' || !facts.faulty.includes(view.name))
-    .flatMap(({ view }) => planReady(facts, view.name) ?? [])
+    .map(({ view }) => planReady(facts, view.name))
+    .filter(isDefined)
   return (
     steps.find(({ kind }) => kind === 'start') ??
     steps[0] ??

@@ -72,9 +72,8 @@ export function resetOperation(managed: ManagedCluster, intent: Reset): Operatio
       case 'stage':
         return stage(managed, intent).catch((error: unknown) => Promise.reject(asCliError(error, dir)))
       case 'stop':
-        return void (await Promise.all(
-          (await observe()).processes.map(({ view }) => supervisor.stopProcess(view.name)),
-        ))
+        await Promise.all((await observe()).processes.map(({ view }) => supervisor.stopProcess(view.name)))
+        return
       case 'replace':
         return replace(managed)
       case 'start':
@@ -96,7 +95,8 @@ async function stage(managed: ManagedCluster, { path, undoPath }: Reset): Promis
   await copy(managed, fileSource(platform, path), stagedPath(managed))
   const { volumes } = await readBackup(platform, stagedPath(managed))
   for (const [node, directory] of volumeDirectories(managed)) {
-    const [source, archive] = [volumes?.get(node), `${directory}.tar`]
+    const source = volumes?.get(node)
+    const archive = `${directory}.tar`
     if (source === undefined) continue
     await copy(managed, source, archive)
     await extractVolumes(platform, managed, { archive, directory: `${directory}.next` })

@@ -1,6 +1,7 @@
 /** Decides whether the objects of a backup can work in a running cluster, whose keys and settings stay. */
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { completeInTurns } from '../../../lib/platform/async/slices.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { readSnapshotKeys } from '../../../store/index.ts'
 import type { Backup } from '../../state/backup/backup-file.ts'
 import { restoredOf } from '../../state/backup/rewind-plan.ts'
@@ -62,9 +63,11 @@ async function findUnreadable(
   const encrypted = [...restoredOf(await completeInTurns(platform.clock, readSnapshotKeys(snapshot)))].filter(
     ([, value]) => isEncrypted(value),
   )
-  const [file] = (cluster.extraArgs?.apiserver ?? []).flatMap((arg) =>
-    typeof arg !== 'string' && arg.flag === '--encryption-provider-config' ? arg.file : [],
-  )
+  const [file] = (cluster.extraArgs?.apiserver ?? [])
+    .map((arg) =>
+      typeof arg !== 'string' && arg.flag === '--encryption-provider-config' ? arg.file : undefined,
+    )
+    .filter(isDefined)
   if (file === undefined || encrypted.length === 0) return encrypted[0]?.[0]
   const { createTransformer, parseEncryptionConfiguration } = await import('../../../apiserver/index.ts')
   const transformer = createTransformer(platform, parseEncryptionConfiguration(platform.files.readText(file)))

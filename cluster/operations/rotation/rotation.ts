@@ -157,7 +157,8 @@ async function observe(managed: ManagedCluster, timeoutMs: number): Promise<Rota
   const own = readRotation(platform.files, dir)
   const isBetweenStages = !isWorker(managed.cluster) && own?.isDone !== false
   if (isBetweenStages) await supervisor.remote?.changeRegistry((registry) => registry, timeoutMs)
-  const [processes, remote] = [await supervisor.observe(), supervisor.remote?.state()]
+  const processes = await supervisor.observe()
+  const remote = supervisor.remote?.state()
   return {
     own,
     processes,
@@ -181,7 +182,8 @@ async function findStaleObject(
   if (!subjects.includes('ca') && !subjects.includes('front-proxy-ca')) return undefined
   const keysIn = (bundle: string) => entriesOf(bundle).map((entry) => platform.x509.publicKeyIn(entry))
   const isStale = ({ ca, bundle }: PublishedBundle): boolean => {
-    const [published, trusted] = [keysIn(bundle), keysIn(platform.files.readText(`${paths.pki}/${ca}.crt`))]
+    const published = keysIn(bundle)
+    const trusted = keysIn(platform.files.readText(`${paths.pki}/${ca}.crt`))
     return stage === 'trust'
       ? trusted.some((key) => !published.includes(key))
       : published.some((key) => !trusted.includes(key))

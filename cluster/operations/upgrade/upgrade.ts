@@ -5,6 +5,7 @@
 import { messageOf, unreachable } from '../../../lib/platform/assert.ts'
 import { describeRow } from '../../../lib/faults/active/commands.ts'
 import { isPowerLoss } from '../../../lib/faults/active/active-fault.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { replicasOf } from '../../supervisor/roles.ts'
 import { describeImpairment } from '../../../lib/faults/impairments/impairment.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
@@ -55,7 +56,7 @@ export function upgradeOperation(handover: Handover): Operation<UpgradeFacts, Up
       ])
       leaders ??= [
         status?.leader ?? '',
-        ...(status?.processes ?? []).flatMap((row) => (row.leading ? row.name : [])),
+        ...(status?.processes ?? []).filter((row) => row.leading).map((row) => row.name),
       ]
       return {
         specs: inUpgradeOrder(managed.cluster.processes, leaders),
@@ -113,10 +114,12 @@ async function findUnhealthyMembers(
   if (store === undefined) return []
   const statuses = await store.status({ timeoutMs })
   const leader = statuses.find(({ status }) => status?.role === 'leader')?.status?.id
-  const following = statuses.flatMap(({ status }) =>
-    leader && status?.leaderId === leader ? status.name : [],
-  )
-  return membersOf(managed.cluster).flatMap(({ name }) => (following.includes(name) ? [] : name))
+  const following = statuses
+    .map(({ status }) => (leader && status?.leaderId === leader ? status.name : undefined))
+    .filter(isDefined)
+  return membersOf(managed.cluster)
+    .filter(({ name }) => !following.includes(name))
+    .map(({ name }) => name)
 }
 
 async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): Promise<void> {
@@ -132,7 +135,8 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
       const pid = [...members, ...processes].find(({ name }) => name === step.process)?.pid
       // Send SIGTERM first, because `kill` would give a leader no time to transfer its leadership.
       if (pid) await endProcess(platform, pid, 'SIGTERM')
-      return void (await old.act('kill', step.process))
+      await old.act('kill', step.process)
+      return
     }
     case 'start':
     case 'restart':

@@ -19,7 +19,8 @@ const cluster = planCluster({
 })
 
 t.test('writing and verifying a backup lets the event loop run after every few megabytes', async (t) => {
-  let [bytesInTurn, bytesInTurnMax] = [0, 0]
+  let bytesInTurn = 0
+  let bytesInTurnMax = 0
   const count = (bytes: Uint8Array): Uint8Array => {
     if (bytesInTurn === 0) setImmediate(() => (bytesInTurn = 0))
     bytesInTurn += bytes.length
@@ -76,7 +77,9 @@ t.test('a damaged backup is refused, or has its original content', async (t) => 
     return { ...rest, snapshot: snapshot.read(0, snapshot.sizeBytes) }
   }
   const original = await read()
-  const [sizeOffset, typeOffset, magicOffset] = [124, 156, 257]
+  const sizeOffset = 124
+  const typeOffset = 156
+  const magicOffset = 257
   const headers = Array.from(intact.toString('latin1').matchAll(/ustar/g), ({ index }) => index - magicOffset)
   const damage = fc.record({
     header: fc.constantFrom(...headers),

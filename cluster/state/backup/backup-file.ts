@@ -17,6 +17,7 @@ import { canonicalPath } from '../../../lib/platform/host/canonical-path.ts'
 import { type Clock, sleep } from '../../../lib/platform/clock.ts'
 import type { DiskFile } from '../../../lib/platform/disk.ts'
 import { toHex } from '../../../lib/platform/encoding/hex.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { completeInTurns } from '../../../lib/platform/async/slices.ts'
 import { type ByteSource, readSnapshotStatus } from '../../../store/index.ts'
@@ -115,10 +116,12 @@ async function parseBackup(platform: Hashing, entries: readonly ByteSource[]): P
     ),
     snapshot: named('store.db'),
     volumes: new Map(
-      entries.flatMap((entry) => {
-        const node = /^volumes\/(n\d+)\.tar$/.exec(entry.path)?.[1]
-        return node === undefined ? [] : [[node, entry] as const]
-      }),
+      entries
+        .map((entry) => {
+          const node = /^volumes\/(n\d+)\.tar$/.exec(entry.path)?.[1]
+          return node === undefined ? undefined : ([node, entry] as const)
+        })
+        .filter(isDefined),
     ),
   }
 }

@@ -37,10 +37,8 @@ export async function takeBackup(
   { isRunning, hasVolumes, mayBeTorn = false }: BackupOptions,
 ): Promise<string | undefined> {
   const { disk, files, clock } = platform
-  const [part, directory] = [
-    `${path}.${platform.processes.pid}.part`,
-    path.slice(0, path.lastIndexOf('/')) || '/',
-  ]
+  const part = `${path}.${platform.processes.pid}.part`
+  const directory = path.slice(0, path.lastIndexOf('/')) || '/'
   const opened: DiskFile[] = []
   const create = (name: string): DiskFile => {
     const file = createPrivateFile(platform, name)
@@ -50,14 +48,15 @@ export async function takeBackup(
   try {
     if (files.exists(path)) throw new Error('the file already exists')
     const createdAt = formatTime(clock.wallMs())
-    const [archive, snapshot] = [create(part), create(`${part}.db`)]
+    const archive = create(part)
+    const snapshot = create(`${part}.db`)
     const write = (bytes: Uint8Array) => snapshot.write(bytes, snapshot.sizeBytes())
-    const caveat =
-      isRunning || found.cluster.etcd
-        ? void (await withStoreMember(platform, found, ({ channel }) =>
-            fetchSnapshot(channel, { user: undefined, write }),
-          ))
-        : await snapshotStopped(platform, found, { scratch: `${part}.copy`, write })
+    let caveat: string | undefined
+    if (isRunning || found.cluster.etcd)
+      await withStoreMember(platform, found, ({ channel }) =>
+        fetchSnapshot(channel, { user: undefined, write }),
+      )
+    else caveat = await snapshotStopped(platform, found, { scratch: `${part}.copy`, write })
     await writeBackup(platform, archive, {
       createdAt,
       cluster: found.cluster,

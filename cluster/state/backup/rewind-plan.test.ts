@@ -7,7 +7,8 @@ t.test('the plan for 5,000 pods is made in slices, and brings each deleted pod b
   const saved = new Map(
     Array.from({ length: 5000 }, (_, index) => [`/registry/pods/default/p${index}`, value]),
   )
-  let [uids, uidsInSliceMax] = [0, 0]
+  let uids = 0
+  let uidsInSliceMax = 0
   const work = planRewind(new Map(), saved, () => `new-${(uids += 1)}`)
   let step = work.next()
   for (let before = 0; !step.done; step = work.next()) {

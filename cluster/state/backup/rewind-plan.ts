@@ -99,7 +99,8 @@ function* withRunningParts(current: KeyValues, saved: KeyValues, newUid: () => s
   const wanted = restoredOf(saved)
   for (const [key, value] of current) {
     if (!key.startsWith(nodePrefix) || !current.has(nodeLeasePrefix + key.slice(nodePrefix.length))) continue
-    const [live, old] = [parse<Node>(value), parse<Node>(wanted.get(key))]
+    const live = parse<Node>(value)
+    const old = parse<Node>(wanted.get(key))
     wanted.set(key, live && old ? encode(nodeAfterReset(live, old)) : value)
   }
   const renamed = new Map<string, string>()

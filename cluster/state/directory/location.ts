@@ -4,6 +4,7 @@ import { codeOf } from '../../../lib/platform/assert.ts'
 import type { Files } from '../../../lib/platform/files.ts'
 import { mountPointsUnder } from '../../../lib/platform/host/mounts.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../../definition/cluster-file.ts'
 import { quoted } from '../../../lib/platform/encoding/shell-words.ts'
 import type { Shell } from '../../host/shell.ts'
@@ -84,14 +85,16 @@ export function readIndex(
 ): readonly { readonly record: string; readonly dir: string }[] {
   const index = indexDirectory(shell, files)
   const names = files.exists(index) ? files.list(index).filter((name) => !name.endsWith('.mount')) : []
-  return names.flatMap((name) => {
-    try {
-      return { record: `${index}/${name}`, dir: files.readText(`${index}/${name}`) }
-    } catch (error) {
-      if (codeOf(error) === 'ENOENT') return [] // another cluster has just been created or deleted
-      throw error
-    }
-  })
+  return names
+    .map((name) => {
+      try {
+        return { record: `${index}/${name}`, dir: files.readText(`${index}/${name}`) }
+      } catch (error) {
+        if (codeOf(error) === 'ENOENT') return undefined // another cluster has just been created or deleted
+        throw error
+      }
+    })
+    .filter(isDefined)
 }
 
 /** Lets commands find a cluster outside the state directory by name. */
@@ -225,14 +228,16 @@ export function allClusters(shell: Shell, files: Files): readonly FoundCluster[]
   const own = files.list(home).map((name) => `${home}/${name}`)
   const others = readIndex(shell, files).map(({ dir }) => dir)
   const dirs = new Set([...own, ...others].map((dir) => canonicalPath(files, dir)))
-  return [...dirs].flatMap((dir) => {
-    try {
-      const cluster = readClusterFile(files, dir)
-      return cluster === undefined ? [] : [{ dir, cluster }]
-    } catch {
-      return [] // not a cluster, or another format version; `up` reports which
-    }
-  })
+  return [...dirs]
+    .map((dir) => {
+      try {
+        const cluster = readClusterFile(files, dir)
+        return cluster === undefined ? undefined : { dir, cluster }
+      } catch {
+        return undefined // not a cluster, or another format version; `up` reports which
+      }
+    })
+    .filter(isDefined)
 }
 
 /** Resolves a path against the working directory. */

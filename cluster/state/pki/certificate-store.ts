@@ -4,6 +4,7 @@
  */
 import { valueAt } from '../../../lib/api/meta/json.ts'
 import type { Files } from '../../../lib/platform/files.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { CertificateFacts } from '../../../lib/platform/node/certificate-check.ts'
 import type { IssuedCertificate } from '../../../lib/platform/node/certificates.ts'
 import { type CaName, caNames, type CertificateSpec, planCertificates } from './certificate-plan.ts'
@@ -66,7 +67,9 @@ export class CertificateStore {
           this.#faultOf(spec.name, spec.authority, nowMs) ??
           (isCurrent(spec) ? undefined : ('outdated' as const)),
       })),
-    ].flatMap(({ name, reason }) => (reason ? { name, reason } : []))
+    ]
+      .map(({ name, reason }) => (reason ? { name, reason } : undefined))
+      .filter(isDefined)
   }
 
   /** Creates or reissues what is needed, and returns the names. @throws CliError if a root key is lost */
@@ -128,9 +131,9 @@ export class CertificateStore {
     if (key === undefined || key !== (this.#x509.publicKeyIn(certificate) ?? key))
       this.#requireAbsent(name, `${name}.crt`, 'certificates signed by the old CA stop working')
     const signed = planCertificates(cluster).filter(({ authority }) => authority === name)
-    const [commonName = `skedia-${cluster.name}-${name}`] = [{ name }, ...signed].flatMap(
-      (one) => this.#x509.issuerCommonName(this.#read(`${one.name}.crt`)) ?? [],
-    )
+    const [commonName = `skedia-${cluster.name}-${name}`] = [{ name }, ...signed]
+      .map((one) => this.#x509.issuerCommonName(this.#read(`${one.name}.crt`)))
+      .filter(isDefined)
     const renewed = await this.#x509.createCa({ commonName, ...(key ? { privateKey } : {}) })
     const others = entriesOf(certificate).slice(1)
     this.#writePair(name, { ...renewed, certificate: bundleOf([renewed.certificate, ...others]) })

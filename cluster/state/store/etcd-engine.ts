@@ -3,6 +3,7 @@
  * it.
  */
 import type { Files } from '../../../lib/platform/files.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Address, TlsIdentity } from '../../../lib/platform/network.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import type { MemberStatus, StoreClient } from '../../../store/client/index.ts'
@@ -70,7 +71,7 @@ function serversOf({ servers }: EtcdEngine): StoreServers {
 
 /** A summary for `up`. Undefined until a majority responds and has a leader. */
 export function etcdReadyText(views: readonly EtcdEndpointView[]): string | undefined {
-  const answering = views.flatMap(({ status }) => status ?? [])
+  const answering = views.map(({ status }) => status).filter(isDefined)
   const leader = answering.find(({ role }) => role === 'leader')
   const known = leader ?? answering.find(({ leaderId }) => leaderId !== undefined)
   if (known === undefined || answering.length * 2 <= views.length) return undefined

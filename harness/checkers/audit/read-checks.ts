@@ -55,7 +55,8 @@ export function listProblem(
   const rest = selection.listAt(at).filter((object) => keyOf(object) > (after?.key ?? ''))
   const expected = list.continue ? rest.slice(0, limit) : rest
   if (deepEqual(list.items, expected)) return undefined
-  const [found, stored] = [list.items, expected].map((items) => items.map(describeObject).join(' '))
+  const found = list.items.map(describeObject).join(' ')
+  const stored = expected.map(describeObject).join(' ')
   return `has [${found}] at version ${at}, where the store had [${stored}]${found === stored ? ' with other content' : ''}`
 }
 
@@ -96,7 +97,10 @@ export class WatchCheck {
     if (event.type === 'BOOKMARK' && !this.#allowsBookmarks) return 'got a bookmark, which it does not allow'
     const last = this.#cursors.at(-1)
     this.#cursors = this.#cursors.filter((cursor) => this.#advance(cursor, event, ceiling))
-    if (event.type === 'BOOKMARK') [this.#isInitialEndDue, this.#catchesUpTo] = [false, undefined]
+    if (event.type === 'BOOKMARK') {
+      this.#isInitialEndDue = false
+      this.#catchesUpTo = undefined
+    }
     if (this.#cursors.length > 0 || !last) return undefined
     const found = event.type === 'BOOKMARK' ? event.resourceVersion : describeObject(event.object)
     return `at version ${last.position} got ${event.type} ${found}, expected ${this.#due(last) ?? 'nothing'}`

@@ -195,12 +195,14 @@ function leadsTo(
 export function isAlike(a: unknown, b: unknown): boolean {
   if (a === b) return true
   if (isArray(a) || isArray(b)) {
-    const [left, right] = [isArray(a) ? a : [], isArray(b) ? b : []]
+    const left = isArray(a) ? a : []
+    const right = isArray(b) ? b : []
     return left.length === right.length && left.every((item, index) => isAlike(item, right[index]))
   }
   if (!isObject(a) && !isObject(b)) return !a && !b
   return Object.keys({ ...(isObject(a) && a), ...(isObject(b) && b) }).every((field) => {
-    const [left, right] = [fieldOf(a, field), fieldOf(b, field)]
+    const left = fieldOf(a, field)
+    const right = fieldOf(b, field)
     return field === 'deletionTimestamp'
       ? !left === !right
       : isAlike(left, right) || unpredictable.test(field)
@@ -211,7 +213,8 @@ export function isAlike(a: unknown, b: unknown): boolean {
 export function describeDifference(before: unknown, after: unknown, path: string = ''): string {
   if (!before || !after || typeof before !== 'object' || typeof after !== 'object')
     return `${path || 'the object'}: ${JSON.stringify(before) ?? 'absent'} → ${JSON.stringify(after) ?? 'absent'}`
-  const [left, right] = [new Map(Object.entries(before)), new Map(Object.entries(after))]
+  const left = new Map(Object.entries(before))
+  const right = new Map(Object.entries(after))
   return [...new Set([...left.keys(), ...right.keys()])]
     .filter((field) => !unpredictable.test(field) && !isAlike(left.get(field), right.get(field)))
     .map((field) => describeDifference(left.get(field), right.get(field), `${path}.${field}`))

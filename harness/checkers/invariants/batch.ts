@@ -11,6 +11,7 @@ import { controllerOf, isControlledBy } from '../../../lib/api/meta/owner.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
 import type { CronJob, Job, Pod } from '../../../lib/api/types.ts'
 import { keyOf } from '../../../lib/client/index.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import {
   countUids,
   firstProblem,
@@ -45,14 +46,18 @@ const isIndexed = ({ spec }: Job): boolean => spec?.completionMode === 'Indexed'
 function countingProblem(before: Job, after: Job, view: View): Problem {
   const { objects } = view
   const ever = ownedBy(objects.versions(pods, after.metadata.namespace, 0), after.metadata.uid)
-  const [succeeded, failed] = [totalOf(after, 'succeeded'), totalOf(after, 'failed')]
+  const succeeded = totalOf(after, 'succeeded')
+  const failed = totalOf(after, 'failed')
   // As in Kubernetes, an adoption restores the tracking finalizer, so a pod that was counted counts again.
   // See "a Job counts a readopted pod again" in `transcripts/exemptions.txt`.
   const readopted = objects
     .changesOf(pods)
-    .flatMap(({ before: orphan, after: pod }) =>
-      orphan && !controllerOf(orphan) && pod && isPodTerminal(pod) && isControlledBy(pod, after) ? [pod] : [],
+    .map(({ before: orphan, after: pod }) =>
+      orphan && !controllerOf(orphan) && pod && isPodTerminal(pod) && isControlledBy(pod, after)
+        ? pod
+        : undefined,
     )
+    .filter(isDefined)
   const failedMax =
     readopted.filter((pod) => !isSucceeded(pod)).length +
     countUids(isEnding(after) ? ever : ever.filter((pod) => pod.status?.phase === 'Failed' || !isLive(pod)))

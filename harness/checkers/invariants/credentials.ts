@@ -88,9 +88,9 @@ export const legacyTokenInvariant: Invariant = {
 const expiryMs = ({ data }: Secret): number => parseTime(atob(data?.['expiration'] ?? '')) ?? Infinity
 const tokenIdOf = ({ data }: Secret): string => atob(data?.['token-id'] ?? '')
 const signersOf = (map: ConfigMap | undefined): string[] =>
-  Object.keys(map?.data ?? {}).flatMap((key) =>
-    key.startsWith(signaturePrefix) ? [key.slice(signaturePrefix.length)] : [],
-  )
+  Object.keys(map?.data ?? {})
+    .filter((key) => key.startsWith(signaturePrefix))
+    .map((key) => key.slice(signaturePrefix.length))
 
 export const tokenCleanerInvariant: Invariant = {
   rule: 'A bootstrap token is deleted when it has expired, and not before.',

@@ -53,7 +53,8 @@ function isComplete(deployment: Deployment): boolean {
  */
 function steadyOwner(view: View, set: ReplicaSet): Deployment | undefined {
   const versions = view.owners(deployments, set)
-  const [first, last] = [versions[0], versions.at(-1)]
+  const first = versions[0]
+  const last = versions.at(-1)
   if (!first || !last || replicasOf(first) !== replicasOf(last) || last.spec?.paused) return undefined
   const changeCount = (last.metadata.generation ?? 0) - (first.metadata.generation ?? 0)
   const sets = ownedBy(view.all(replicaSets, set.metadata.namespace), last.metadata.uid)
@@ -78,7 +79,8 @@ function isScaling(before: ReplicaSet, after: ReplicaSet, view: View): boolean {
 }
 
 function scalingProblem(view: View, set: ReplicaSet, previous: ReplicaSet | undefined): Problem {
-  const [deployment, before] = [steadyOwner(view, set), previous ? replicasOf(previous) : 0]
+  const deployment = steadyOwner(view, set)
+  const before = previous ? replicasOf(previous) : 0
   if (!deployment || replicasOf(set) === before) return undefined
   const { namespace, uid } = deployment.metadata
   const wanted = replicasOf(deployment)
@@ -124,7 +126,8 @@ function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: View):
     Math.min(replicasOf(set), set.status?.availableReplicas ?? 0)
   if (availableOf(after) >= availableOf(before)) return undefined
   const { namespace, uid } = after.metadata
-  const [versions, owner] = [view.owners(deployments, after), controllerOf(after)?.uid]
+  const versions = view.owners(deployments, after)
+  const owner = controllerOf(after)?.uid
   const isRolling =
     versions.length > 0 && versions.every(({ spec }) => !spec?.paused && spec?.strategy?.rollingUpdate)
   if (!isRolling || isScaling(before, after, view)) return undefined

@@ -23,6 +23,7 @@ import {
   type Storage,
   type Stored,
 } from '../../../lib/client/model/object-log.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Problem } from '../audit/read-checks.ts'
 
 export type { Problem }
@@ -179,9 +180,9 @@ export class View {
   /** The recent versions of one object. */
   versionsOf<T extends ApiObject>(kind: Storage<T>, { metadata }: Identified<object>): Stored<T>[] {
     const { namespace, name, uid } = metadata
-    return this.states(kind, namespace, name).flatMap((state) =>
-      state && state.metadata.uid === uid ? [state] : [],
-    )
+    return this.states(kind, namespace, name)
+      .map((state) => (state && state.metadata.uid === uid ? state : undefined))
+      .filter(isDefined)
   }
 
   /** The recent versions of the object's controller. */

@@ -31,7 +31,8 @@ export function indexesOf(text: string | undefined): number[] {
 /** The reasons to end that follow from the Job's own status. */
 function evidentReasons(job: Job): Readonly<Record<string, unknown>> {
   const { backoffLimit = 6, maxFailedIndexes = Infinity, completions = 1, successPolicy } = job.spec ?? {}
-  const [completed, lost] = [indexesOf(job.status?.completedIndexes), indexesOf(job.status?.failedIndexes)]
+  const completed = indexesOf(job.status?.completedIndexes)
+  const lost = indexesOf(job.status?.failedIndexes)
   return {
     BackoffLimitExceeded: totalOf(job, 'failed') > backoffLimit,
     MaxFailedIndexesExceeded: lost.length > maxFailedIndexes,

@@ -23,6 +23,7 @@ import type { ObjectChange, ObjectLog, Stored } from '../../../lib/client/model/
 import { widgets } from '../../../lib/client/model/widgets.ts'
 import { isCommon } from '../../../controllers/garbage-collector/live-reads.ts'
 import { orphanedOwnersKey } from '../../../controllers/garbage-collector/orphaned-owners.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { usageOf, usageProblem } from './api-rules.ts'
 import {
   beginsDeletion,
@@ -275,7 +276,8 @@ function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: Obje
   const uids = objects
     .list(pods, metadata.namespace)
     .filter((pod) => matchesLabels(labelSelectorFrom(selector), pod.metadata.labels))
-    .flatMap((pod) => controllerOf(pod)?.uid ?? [])
+    .map((pod) => controllerOf(pod)?.uid)
+    .filter(isDefined)
   const owners = objects.list(replicaSets).filter((set) => uids.includes(set.metadata.uid))
   if (owners.length < new Set(uids).size) return undefined
   const scale = owners.reduce((total, set) => total + (set.spec?.replicas ?? 1), 0)

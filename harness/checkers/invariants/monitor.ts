@@ -95,7 +95,8 @@ export function monitorInvariants(options: MonitorOptions): (write: Write) => vo
   })
   return (write) => {
     if (!isIrreversibleCall(write)) return
-    const [method, request] = ['method', 'request'].map((field) => valueAt(write.body, [field]))
+    const method = valueAt(write.body, ['method'])
+    const request = valueAt(write.body, ['request'])
     const view = decidedView([write], `${describeWrite(write)} calls ${method}`)
     for (const name of byAuthor.get(write.origin.author) ?? []) {
       const problem = invariants[name]?.checkCall?.(method, request, view)

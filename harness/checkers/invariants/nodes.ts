@@ -20,6 +20,7 @@ import { resourceClaims } from '../../../lib/api/resource/resource-claim.ts'
 import type { Lease, Node, Pod, Taint } from '../../../lib/api/types.ts'
 import { keyOf } from '../../../lib/client/index.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { outOfServiceTaint, protectedApp, silentZone, zoneLabel } from './workload-names.ts'
 import { allocationRules, waitsForDevices } from './devices.ts'
 import {
@@ -215,10 +216,11 @@ const evictionGapMsMin = 9000
 /** The taints that follow from the Ready condition, as `name:effect`. */
 function healthTaints(node: Node | undefined): string[] {
   return (node?.spec?.taints ?? [])
-    .flatMap(({ key, effect }) => {
+    .map(({ key, effect }) => {
       const [, name] = /^node\.kubernetes\.io\/(unreachable|not-ready)$/.exec(key) ?? []
-      return name ? [`${name}:${effect}`] : []
+      return name ? `${name}:${effect}` : undefined
     })
+    .filter(isDefined)
     .sort()
 }
 

@@ -63,7 +63,7 @@ export function crowdingProblem(
 
 function hostPortsOf({ spec }: Pod): readonly string[] {
   const ports = spec?.containers[0]?.ports ?? []
-  return ports.flatMap(({ hostPort, protocol }) => (hostPort ? `${hostPort}/${protocol}` : []))
+  return ports.filter(({ hostPort }) => hostPort).map(({ hostPort, protocol }) => `${hostPort}/${protocol}`)
 }
 
 /** Checks that the pod may run on the node. `around` must not include the pod itself. */

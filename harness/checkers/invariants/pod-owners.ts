@@ -18,6 +18,7 @@ import type { Persisted } from '../../../lib/api/persisted.ts'
 import type { Pod, PodTemplateSpec, ReplicaSet } from '../../../lib/api/types.ts'
 import { type ApiObject, keyOf, objectKey } from '../../../lib/client/index.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import {
   beginsDeletion,
   countUids,
@@ -95,11 +96,14 @@ export function surplusProblem(
     )
   const isKnown = (each: ObjectChange<Pod>): boolean =>
     each.revision <= (term?.startRevision ?? 0) || (!each.before && view.isKnown(each, term))
-  const known = creations.filter(isKnown).flatMap(({ key, after }) => {
-    const now = view.objects.get(pods, key)
-    const isCounted = now && now.metadata.uid === after?.metadata.uid && controllerOf(now)?.uid === uid
-    return isCounted && isPodActive(now) && counts(now) ? [now] : []
-  })
+  const known = creations
+    .filter(isKnown)
+    .map(({ key, after }) => {
+      const now = view.objects.get(pods, key)
+      const isCounted = now && now.metadata.uid === after?.metadata.uid && controllerOf(now)?.uid === uid
+      return isCounted && isPodActive(now) && counts(now) ? now : undefined
+    })
+    .filter(isDefined)
   const allowance = creations.filter((each) => !isKnown(each)).length
   const count = countUids(known)
   return unless(
@@ -145,7 +149,8 @@ export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): 
       ),
     ),
     onUpdate(pods, (before, after, view) => {
-      const [had, has] = [controllerOf(before), controllerOf(after)]
+      const had = controllerOf(before)
+      const has = controllerOf(after)
       if (had?.uid === has?.uid) return undefined
       const owners = view.owners(kind, has ? after : before).filter(isLive)
       const isRight = view

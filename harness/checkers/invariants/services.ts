@@ -26,17 +26,15 @@ import {
 } from './invariant.ts'
 
 const serviceLabel = 'kubernetes.io/service-name'
-const [sliceManager, mirrorManager] = [
-  'endpointslice-controller.k8s.io',
-  'endpointslicemirroring-controller.k8s.io',
-]
+const sliceManager = 'endpointslice-controller.k8s.io'
+const mirrorManager = 'endpointslicemirroring-controller.k8s.io'
 
 const readyIn = (object: Endpoints | undefined): string[] =>
   (object?.subsets ?? []).flatMap(({ addresses = [] }) => addresses.map(({ ip }) => ip))
 const readyInSlice = (slice: EndpointSlice | undefined): string[] =>
-  (slice?.endpoints ?? []).flatMap(({ addresses, conditions }) =>
-    conditions?.ready === false ? [] : addresses,
-  )
+  (slice?.endpoints ?? [])
+    .filter(({ conditions }) => conditions?.ready !== false)
+    .flatMap(({ addresses }) => addresses)
 
 function backendsOf(service: Service | undefined, candidates: readonly Pod[]): string[] {
   const selector = service?.spec?.selector
@@ -60,7 +58,8 @@ function recentBackends(view: View, namespace: string | undefined, name: string)
 }
 
 function differenceOf(found: readonly string[], wanted: readonly string[]): Problem {
-  const [left, right] = [found, wanted].map((addresses) => addresses.toSorted().join(' '))
+  const left = found.toSorted().join(' ')
+  const right = wanted.toSorted().join(' ')
   return unless(left === right, `routes to [${left}] instead of [${right}]`)
 }
 
@@ -169,10 +168,8 @@ export const mirroringInvariant: Invariant = {
 }
 
 function isInRange({ spec }: ServiceCIDR, service: Service): boolean {
-  const [block, address] = [
-    parseIpBlock(spec?.cidrs?.[0] ?? ''),
-    parseIpAddress(service.spec?.clusterIP ?? ''),
-  ]
+  const block = parseIpBlock(spec?.cidrs?.[0] ?? '')
+  const address = parseIpAddress(service.spec?.clusterIP ?? '')
   return block !== undefined && address !== undefined && isInBlock(block, address)
 }
 

@@ -295,7 +295,8 @@ export const attachDetachInvariant: Invariant = {
     }),
   ],
   checkCall: (method, request, view) => {
-    const [volume, node] = ['volumeId', 'nodeId'].map((field) => valueAt(request, [field]))
+    const volume = valueAt(request, ['volumeId'])
+    const node = valueAt(request, ['nodeId'])
     const isAttaching = method === 'ControllerPublishVolume'
     const isWanted = (each: VolumeAttachment): boolean =>
       each.spec.source.persistentVolumeName === volume &&

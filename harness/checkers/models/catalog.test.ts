@@ -1,5 +1,6 @@
 import t from 'tap'
 import { defined } from '../../../lib/platform/assert.ts'
+import { propertiesOf } from '../../../lib/platform/narrowing.ts'
 import { pick, type Random, seededRandom } from '../../../lib/platform/random.ts'
 import { runs } from '../../../lib/platform/testing/runs.ts'
 import { checkAgainstModel, isFromCatalog } from '../check-model.ts'
@@ -24,7 +25,8 @@ function hasOrder(
   return rest.some((next) => {
     const isPassed = ({ returnMs = Infinity }: Generated): boolean => returnMs < next.callMs
     if (required.some(isPassed)) return false
-    if (next.returnMs === undefined && ['read', 'get'].includes(Object(next.input).type)) return false
+    if (next.returnMs === undefined && ['read', 'get'].includes(String(propertiesOf(next.input).type)))
+      return false
     const [isLegal, after] = model.step(state, next.input, next.output)
     const stays = (each: Generated): boolean => each !== next && !isPassed(each)
     return isLegal && hasOrder(model, rest.filter(stays), required.filter(stays), after)
@@ -36,7 +38,8 @@ const modelOf = (subject: string): AnyModel => Reflect.get(models, subject.repla
 
 /** Drops, repeats, moves or negates an operation, or takes one from another history. */
 function damage(history: readonly Generated[], other: readonly Generated[], random: Random): Generated[] {
-  const [at, kind] = [random.int(history.length), random.int(6)]
+  const at = random.int(history.length)
+  const kind = random.int(6)
   const one = kind < 2 ? pick(random, other) : defined(history[at], 'an operation')
   if (kind > 3 && typeof one.output === 'boolean') return history.with(at, { ...one, output: !one.output })
   const { callMs } = pick(random, history)
@@ -78,7 +81,7 @@ function disagreement(history: readonly Generated[], model: AnyModel, isValid: b
   }
   for (const [name, variant] of Object.entries(variants)) {
     // Only `decide` finds a transaction that contradicts itself.
-    if (name === 'the simplified problem' && Object(history[0]?.input).type === 'txn') continue
+    if (name === 'the simplified problem' && propertiesOf(history[0]?.input).type === 'txn') continue
     const found = checkAgainstModel(history, variant)
     if (found.result !== (isValid ? 'held' : 'violated')) return `${name} gives ${found.result}`
     if (found.result !== 'violated') continue
@@ -104,7 +107,9 @@ for (const [name, subject] of Object.entries(subjects)) {
     `every verdict and conflict is that of trying all orders: ${name}`,
     { timeout: runs(60_000) },
     async (t) => {
-      const [model, random, count] = [modelOf(name), seededRandom(1n), runs(500)]
+      const model = modelOf(name)
+      const random = seededRandom(1n)
+      const count = runs(500)
       let violated = 0
       for (let run = 0; run < count; run += 1) {
         const shape = {
@@ -146,7 +151,8 @@ t.test(
         durationMsMax: 6,
       }
       const valid = generateHistory(subject, random, shape)
-      const [history, model] = [damage(valid, valid, random), modelOf(name)]
+      const history = damage(valid, valid, random)
+      const model = modelOf(name)
       const isValid = findsOrder(history, model, 'exact')
       const isRefutedLocally = localConflictOf(history, model, [4, 8]) !== undefined
       refutedLocally += Number(isRefutedLocally)

@@ -72,7 +72,8 @@ function problemOf(operation: Counted): string | undefined {
 function findOutOfRange(operations: readonly Counted[], initial: number, sign: 1 | -1): Conflict | undefined {
   const towards = operations.filter(({ input }) => sign * amountOf(input) > 0)
   const against = operations.filter(({ input }) => sign * amountOf(input) < 0)
-  const [begun, ended] = [runningSum(towards, 'callMs'), runningSum(against, 'returnMs')]
+  const begun = runningSum(towards, 'callMs')
+  const ended = runningSum(against, 'returnMs')
   for (const operation of operations) {
     const { input, output, callMs, returnMs } = operation
     const count = countAfter(input, output)
@@ -92,11 +93,13 @@ function findOutOfRange(operations: readonly Counted[], initial: number, sign: 1
  */
 function findLostChange(operations: readonly Counted[], initial: number, sign: 1 | -1): Conflict | undefined {
   const against = operations.filter(({ input }) => sign * amountOf(input) < 0)
-  const [begun, ended] = [runningSum(against, 'callMs'), runningSum(against, 'returnMs')]
+  const begun = runningSum(against, 'callMs')
+  const ended = runningSum(against, 'returnMs')
   const returned = operations.filter(isCompleted).sort(byReturn)
   /** The response with the highest lower bound so far, and the changes that certainly followed it. */
   let evidence: Counted[] = []
-  let [totalMin, returnedCount] = [-Infinity, 0]
+  let totalMin = -Infinity
+  let returnedCount = 0
   for (const later of returned.toSorted(byCall)) {
     for (let earlier = returned[returnedCount]; earlier && earlier.returnMs < later.callMs; ) {
       const { input, output, callMs } = earlier
@@ -105,7 +108,10 @@ function findLostChange(operations: readonly Counted[], initial: number, sign: 1
         evidence.push(earlier)
       }
       const bound = sign * ((countAfter(input, output) ?? NaN) - initial - ended((atMs) => atMs < callMs))
-      if (bound > totalMin) [totalMin, evidence] = [bound, [earlier]]
+      if (bound > totalMin) {
+        totalMin = bound
+        evidence = [earlier]
+      }
       earlier = returned[++returnedCount]
     }
     const count = countAfter(later.input, later.output) ?? NaN

@@ -23,7 +23,8 @@ export function keyValue(): CatalogModel<string, KeyValueInput, unknown> {
     // A state that is no prefix of any result of a get can never be read, so all such states become null.
     simplify: (operations) => {
       const results = operations
-        .flatMap(({ input, output }) => (isReadOnly(input) ? `${output ?? ''}` : []))
+        .filter(({ input }) => isReadOnly(input))
+        .map(({ output }) => `${output ?? ''}`)
         .sort()
       const model: Model<string | null, KeyValueInput, unknown> = {
         init: () => '',

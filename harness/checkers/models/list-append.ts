@@ -1,6 +1,7 @@
 /**
  * Lists that transactions append to and read, as in Elle's list-append workload. A list is empty at first.
  */
+import { itemsIn } from '../../../lib/platform/narrowing.ts'
 import { type Exchange, isAbsent, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey, valueText } from '../../history/values.ts'
 import { decideLists, type ListStep } from '../procedures/list-order.ts'
@@ -38,7 +39,7 @@ function stepInPlace(lists: Lists, input: ListAppendInput, output: readonly List
     const key = valueKey(name)
     const list = lists.get(key) ?? []
     if (kind === 'append') lists.set(key, [...list, valueKey(value)])
-    else if (Array.from(Object(value), valueKey).join() !== list.join()) return false
+    else if (itemsIn(value).map(valueKey).join() !== list.join()) return false
   }
   return true
 }

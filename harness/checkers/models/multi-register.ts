@@ -92,7 +92,8 @@ function accessesOf(operations: readonly Transaction[]) {
     const { id, callMs, returnMs, input, output } = operation
     const own = new Map<ValueKey, Access>()
     for (const step of output ?? input.value.filter(isWrite)) {
-      const [key, value] = [valueKey(step[1]), valueKey(step[2])]
+      const key = valueKey(step[1])
+      const value = valueKey(step[2])
       let { reads, writes } = own.get(key) ?? {}
       if (isWrite(step)) writes = value
       else if (!own.has(key)) reads = value

@@ -41,8 +41,10 @@ export function queue(): CatalogModel<unknown[], QueueInput, unknown> {
 }
 
 function historyOf(operations: readonly Exchange<QueueInput>[]): QueueHistory {
-  const [enqueues, dequeues] = [new Map<ValueKey, Exchange[]>(), new Map<ValueKey, Exchange[]>()]
-  const [empty, pending] = [new Array<Exchange>(), new Array<Exchange>()]
+  const enqueues = new Map<ValueKey, Exchange[]>()
+  const dequeues = new Map<ValueKey, Exchange[]>()
+  const empty = new Array<Exchange>()
+  const pending = new Array<Exchange>()
   for (const operation of operations) {
     const { input, output } = operation
     if (input.type === 'enqueue') addTo(enqueues, valueKey(input.value), operation)

@@ -3,6 +3,7 @@
  * they changed the set. Without `read`, each element is an object of its own with two states, for which the
  * search is fast.
  */
+import { itemsIn } from '../../../lib/platform/narrowing.ts'
 import { type Exchange, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey } from '../../history/values.ts'
 import { decideRegister } from '../procedures/register-order.ts'
@@ -20,7 +21,7 @@ type SetOperation = Exchange<SetInput>
 const pairsMax = 2_000_000
 
 const isRead = ({ input }: SetOperation): boolean => input.type === 'read'
-const elementsOf = (output: unknown): ValueKey[] => Array.from(Object(output), valueKey)
+const elementsOf = (output: unknown): ValueKey[] => itemsIn(output).map(valueKey)
 
 export function set(): CatalogModel<Set<ValueKey>, SetInput, unknown> {
   return {

@@ -4,6 +4,7 @@
  * unless those dependencies and real time form a cycle (Kingsbury and Alvaro, "Elle", VLDB 2020).
  * A pending transaction takes part only if one of its elements was read.
  */
+import { isDefined, itemsIn } from '../../../lib/platform/narrowing.ts'
 import { type Exchange, isCompleted, nameOf } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey } from '../../history/values.ts'
 import { addRealTime, type Graph, sortOrFindCycle } from '../dependency-graph.ts'
@@ -63,7 +64,9 @@ export function decideLists(transactions: readonly Transaction[]): Decision | un
     return lists.length < found.length
       ? undefined
       : { order: order.filter((each) => typeof each === 'object') }
-  const edges = cycle.flatMap(({ to, ...edge }) => (typeof to === 'object' ? { to, ...edge } : []))
+  const edges = cycle
+    .map(({ to, ...edge }) => (typeof to === 'object' ? { to, ...edge } : undefined))
+    .filter(isDefined)
   const names = edges.map(({ to }) => nameOf(to, to.id))
   const path = edges.map(({ label }, at) => `${label} ${names[at]}`).join(', which ')
   return conflictOf(
@@ -84,7 +87,7 @@ function usesOf(transaction: Transaction): ReadonlyMap<ValueKey, Use> | undefine
     uses.set(valueKey(name), use)
     if (kind === 'append') use.appended.push(valueKey(value))
     if (kind === 'append' || !isCompleted(transaction)) continue
-    const seen = Array.from(Object(value), valueKey)
+    const seen = itemsIn(value).map(valueKey)
     use.read ??= seen.slice(0, seen.length - use.appended.length)
     const expected = [...use.read, ...use.appended]
     if (expected.length !== seen.length || !startsWith(seen, expected)) return undefined
@@ -102,7 +105,8 @@ function listOf(key: ValueKey, uses: readonly Use[]): List | Conflict | undefine
   const appends = uses.flatMap((use) => use.appended.map((element) => [element, use] as const))
   const writerOf = new Map(appends)
   if (writerOf.size < appends.length) return undefined
-  const [writers, writerCounts] = [new Set<Use>(), new Map([[0, 0]])]
+  const writers = new Set<Use>()
+  const writerCounts = new Map([[0, 0]])
   const partial = `a read of the list ${key} has only some elements of a transaction, or has them in the wrong order`
   for (let length = 0, element = elements[0]; element !== undefined; element = elements[length]) {
     const writer = writerOf.get(element)
@@ -120,11 +124,9 @@ function listOf(key: ValueKey, uses: readonly Use[]): List | Conflict | undefine
 }
 
 function addDependencies(graph: Dependencies, { key, uses, witness, writers, writerCounts }: List): void {
-  const [appended, wasRead, missed] = [
-    `appended to ${key} before`,
-    `had its append to ${key} read by`,
-    `missed the append to ${key} of`,
-  ]
+  const appended = `appended to ${key} before`
+  const wasRead = `had its append to ${key} read by`
+  const missed = `missed the append to ${key} of`
   const observed = new Set(writers)
   const unobserved = uses.filter(
     (use) => use.appended.length > 0 && !observed.has(use) && graph.has(use.transaction),
@@ -143,7 +145,8 @@ function addDependencies(graph: Dependencies, { key, uses, witness, writers, wri
   for (const { transaction, read } of uses) {
     if (!read) continue
     const count = writerCounts.get(read.length) ?? 0
-    const [previous, next = end] = [writers[count - 1]?.transaction, writers[count]?.transaction]
+    const previous = writers[count - 1]?.transaction
+    const next = writers[count]?.transaction ?? end
     if (previous) addTo(graph, previous, { to: transaction, label: wasRead })
     if (next !== transaction) addTo(graph, transaction, { to: next, label: missed })
   }

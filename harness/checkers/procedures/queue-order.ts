@@ -136,7 +136,8 @@ function sequenceOf(passages: readonly Passage[]): ReadonlySet<Passage> | Confli
 /** Every value enters and leaves as early as the sequence allows. */
 export function orderOfPairs(sequence: Iterable<Pair>): readonly Timed[] {
   const moments: { readonly atMs: number; readonly operation: Timed }[] = []
-  let [enteredMs, leftMs] = [-Infinity, -Infinity]
+  let enteredMs = -Infinity
+  let leftMs = -Infinity
   for (const { enqueue, dequeue } of sequence) {
     leftMs = Math.max(leftMs, enqueue?.callMs ?? leftMs, dequeue?.callMs ?? Infinity)
     enteredMs = Math.max(enteredMs, enqueue?.callMs ?? leftMs)

@@ -105,7 +105,8 @@ export class QueueSpace implements HistorySpace {
     let before = this.#stateOf(0)
     let offer: Move | undefined
     for (const { index, state } of placed) {
-      const [move, after] = [defined(this.operations[index], 'operation', index), this.#stateOf(state)]
+      const move = defined(this.operations[index], 'operation', index)
+      const after = this.#stateOf(state)
       const added = after.claimed.find((each) => !before.claimed.includes(each)) ?? before.front
       const enqueue = move.type === 'empty' ? undefined : (offer ?? this.#enqueues[added])
       before = after

@@ -35,7 +35,9 @@ export function decideGrowingSet(
     order.push(read)
     previous = read
   }
-  const unread = [...additions].flatMap(([element, addition]) => (firstReads.has(element) ? [] : addition))
+  const unread = [...additions]
+    .filter(([element]) => !firstReads.has(element))
+    .map(([, addition]) => addition)
   for (const addition of unread.filter(isCompleted).sort(byCall)) order.push(addition)
   const [earlier, later] = findReversal(order) ?? []
   if (!earlier) return { order }

@@ -85,7 +85,9 @@ const intermediateStates: readonly KnownBug[] = [
     fault: 'crash:2:patch:configmaps:1',
     watches: [configMaps, pods],
     reconcile: async (pass, hasBug) => {
-      const [map, pod, data] = [pass.get(configMaps), pass.get(pods), { config: pass.spec.config }]
+      const map = pass.get(configMaps)
+      const pod = pass.get(pods)
+      const data = { config: pass.spec.config }
       if (map === undefined) return pass.ensure(configMaps, 'db', { data })
       if (map.data?.config !== data.config) {
         if (!hasBug) await pass.setStatus({ config: 'OutOfSync' })
@@ -169,7 +171,8 @@ const staleStates: readonly KnownBug[] = [
     fault: 'stale:2:2',
     watches: [budgets],
     reconcile: async (pass, isByName) => {
-      const [budget, { maxUnavailable }] = [pass.get(budgets), pass.spec]
+      const budget = pass.get(budgets)
+      const { maxUnavailable } = pass.spec
       if (budget?.spec?.maxUnavailable !== maxUnavailable) await pass.remove(budgets, budget, { isByName })
       await pass.ensure(budgets, 'db', { spec: { maxUnavailable } })
     },

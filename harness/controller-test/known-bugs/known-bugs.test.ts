@@ -77,7 +77,8 @@ t.test('published bugs are found, and their twins pass', { timeout }, async (t) 
       config,
       bugs.map((bug) => withPlan(bug, tenantOf(bug, hasBug))),
     )
-  const [twins, broken] = [await runAll(false), await runAll(true)]
+  const twins = await runAll(false)
+  const broken = await runAll(true)
   for (const [at, { report, mistake, fault, problem }] of bugs.entries()) {
     const titles = broken[at]?.problems.map((one) => problemTitle(one).replace(/(own-)?bug-\d+/, 'default'))
     t.ok(titles?.includes(problem), `${report} ${mistake}`, { titles })

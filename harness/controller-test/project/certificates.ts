@@ -1,5 +1,6 @@
 /** Does the work of cert-manager or a certificate Job: issues serving certificates and injects the CA. */
 import { deepClone, trusted, valueAt } from '../../../lib/api/meta/json.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { createCa, issueCertificate } from '../../../lib/platform/node/certificates.ts'
 import type { NamedObject } from '../../../cluster/library/manifests.ts'
 import { callTargetsOf, type Route, routeOf } from './webhooks.ts'
@@ -60,12 +61,14 @@ export async function certify(
 
 /** The names of mounted Secrets that appear to hold a serving certificate. */
 function certificateVolumes({ template, container }: Workload): readonly string[] {
-  return (container.volumeMounts ?? []).flatMap(({ name, mountPath }) => {
-    const secretName = template.spec?.volumes?.find((volume) => volume.name === name)?.secret?.secretName
-    return secretName !== undefined && /cert|tls|webhook/i.test(`${mountPath} ${secretName}`)
-      ? [secretName]
-      : []
-  })
+  return (container.volumeMounts ?? [])
+    .map(({ name, mountPath }) => {
+      const secretName = template.spec?.volumes?.find((volume) => volume.name === name)?.secret?.secretName
+      return secretName !== undefined && /cert|tls|webhook/i.test(`${mountPath} ${secretName}`)
+        ? secretName
+        : undefined
+    })
+    .filter(isDefined)
 }
 
 function isSecret({ kind, metadata }: NamedObject, name: string, namespace: string): boolean {

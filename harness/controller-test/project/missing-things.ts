@@ -1,5 +1,6 @@
 /** Recognizes, in a controller's output, what it needs and the test does not provide. */
 import type { Service } from '../../../lib/api/types.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Unreachable } from '../sandbox/sandbox-agent.ts'
 
 const patterns: readonly (readonly [RegExp, (found: RegExpExecArray) => string, remedy?: 'stub'])[] = [
@@ -63,10 +64,12 @@ export function lacksStub(output: readonly string[]): boolean {
 
 export function missingThings(output: readonly string[]): readonly string[] {
   const things = output.flatMap((line) =>
-    patterns.flatMap(([pattern, describe]) => {
-      const found = pattern.exec(line)
-      return found ? [`the controller may need ${describe(found)}`] : []
-    }),
+    patterns
+      .map(([pattern, describe]) => {
+        const found = pattern.exec(line)
+        return found ? `the controller may need ${describe(found)}` : undefined
+      })
+      .filter(isDefined),
   )
   return [...new Set(things)]
 }

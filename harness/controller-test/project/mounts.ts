@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join, normalize } from 'node:path'
 import type { Volume } from '../../../lib/api/types.ts'
 import { volumeContent, type VolumeSources } from '../../../kubelet/volumes/volume-content.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { removeTree } from '../../../lib/platform/node/remove-tree.ts'
 import type { MountPoint } from '../sandbox/root-script.ts'
 import type { Project } from './project.ts'
@@ -26,14 +27,18 @@ export function mountsOf({
   webhookPorts,
   certificateFiles,
 }: Project): Mount[] {
-  const mounts = (container.volumeMounts ?? []).flatMap(({ name, mountPath, subPath }): Mount[] => {
-    const volume = template.spec?.volumes?.find((one) => one.name === name)
-    const path = normalize(`/${mountPath}/.`)
-    if (volume?.configMap || volume?.secret || volume?.projected || volume?.downwardAPI)
-      return [{ path, isFile: Boolean(subPath), files: (sources) => filesOf(volume, sources, subPath) }]
-    // Other volumes start empty. An empty volume at a path such as /tmp would hide the user's own files.
-    return existsSync(path) && !path.startsWith('/tmp/') ? [] : [{ path, isFile: false, files: () => ({}) }]
-  })
+  const mounts = (container.volumeMounts ?? [])
+    .map(({ name, mountPath, subPath }): Mount | undefined => {
+      const volume = template.spec?.volumes?.find((one) => one.name === name)
+      const path = normalize(`/${mountPath}/.`)
+      if (volume?.configMap || volume?.secret || volume?.projected || volume?.downwardAPI)
+        return { path, isFile: Boolean(subPath), files: (sources) => filesOf(volume, sources, subPath) }
+      // Other volumes start empty. An empty volume at a path such as /tmp would hide the user's own files.
+      return existsSync(path) && !path.startsWith('/tmp/')
+        ? undefined
+        : { path, isFile: false, files: () => ({}) }
+    })
+    .filter(isDefined)
   const defaults: Mount[] = [{ path: accountPath, isFile: false, files: ({ account }) => account }]
   // A controller may write its own certificates there, which parallel runs must not share.
   const hasUserFiles = existsSync(certificatePath) && readdirSync(certificatePath).length > 0

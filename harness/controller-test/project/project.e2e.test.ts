@@ -19,7 +19,9 @@ t.test(
     const problem = spawnSync('kubectl', ['version', '--client']).error?.message ?? (await namespaceProblem())
     if (problem) return skip(t, `needs kubectl and user namespaces: ${problem}`)
     const stub = createServer((_, response) => response.end('stub')).listen(0, '127.0.0.1')
-    t.teardown(() => void stub.close())
+    t.teardown(() => {
+      stub.close()
+    })
     await once(stub, 'listening')
     const directory = t.testdir({
       config: { 'kustomization.yaml': 'resources: [all.yaml]', 'all.yaml': operatorManifests(9443) },

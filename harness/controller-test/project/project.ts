@@ -1,6 +1,7 @@
 /** Turns a project's manifests into what a run applies, with the program in place of the Deployment. */
 import { valueAt } from '../../../lib/api/meta/json.ts'
 import type { NamedObject } from '../../../cluster/library/manifests.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { certify } from './certificates.ts'
 import { callTargetsOf, type Route, routeOf, routesTo } from './webhooks.ts'
 import { placeholderOf, type Workload } from './workload.ts'
@@ -33,16 +34,19 @@ export async function projectOf(workload: Workload, given: readonly NamedObject[
   const objects = certified.objects.filter((object) => !isLeftOut(object))
   const isLate = ({ kind }: NamedObject): boolean => kind.endsWith('WebhookConfiguration')
   const targets = objects.flatMap(callTargetsOf)
-  const unserved = targets.flatMap((target) =>
-    routeOf(target, allRoutes) ? [] : (target.service?.name ?? []),
-  )
+  const unserved = targets
+    .filter((target) => !routeOf(target, allRoutes))
+    .map((target) => target.service?.name)
+    .filter(isDefined)
   const skipped = given.filter((object) => isLeftOut(object) && !object.apiVersion.startsWith('cert-manager'))
   return {
     workload,
     objects: objects.filter((object) => !isLate(object)),
     webhookConfigurations: objects.filter(isLate),
     routes: allRoutes,
-    webhookPorts: [...new Set(targets.flatMap((target) => routeOf(target, allRoutes)?.targetPort ?? []))],
+    webhookPorts: [
+      ...new Set(targets.map((target) => routeOf(target, allRoutes)?.targetPort).filter(isDefined)),
+    ],
     certificateFiles: certified.files,
     notes: [
       ...skipped.map(({ kind, metadata }) => `${kind} ${metadata.name} was not applied: its CRD is missing`),
@@ -55,7 +59,7 @@ export async function projectOf(workload: Workload, given: readonly NamedObject[
 
 /** The namespaces that the objects need and do not define, as `helm install --create-namespace` adds them. */
 export function missingNamespaces(objects: readonly NamedObject[]): readonly NamedObject[] {
-  const names = new Set(objects.flatMap(({ metadata }) => metadata.namespace ?? []))
+  const names = new Set(objects.map(({ metadata }) => metadata.namespace).filter(isDefined))
   for (const { kind, metadata } of objects) if (kind === 'Namespace') names.delete(metadata.name)
   return [...names]
     .filter((name) => name !== 'default' && !name.startsWith('kube-'))

@@ -2,6 +2,7 @@
 import { type NamedObject, pathOf, readManifests } from '../../../cluster/library/manifests.ts'
 import { type RenderOptions, rendererOf } from '../../../cluster/library/renderers.ts'
 import type { Manifest } from '../../../cluster/library/types.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 
 export interface Rendered {
   readonly objects: readonly NamedObject[]
@@ -11,8 +12,8 @@ export interface Rendered {
 
 /** @throws Error that names the missing tool, or repeats its complaint */
 export async function render(manifests: readonly Manifest[], options: RenderOptions): Promise<Rendered> {
-  const paths = manifests.flatMap((manifest) => pathOf(manifest) ?? [])
-  const tools = paths.flatMap((path) => rendererOf(path, options)?.[0] ?? [])
+  const paths = manifests.map((manifest) => pathOf(manifest)).filter(isDefined)
+  const tools = paths.map((path) => rendererOf(path, options)?.[0]).filter(isDefined)
   const objects = readManifests(manifests, options)
   if (options.values?.length && !tools.includes('helm'))
     throw new Error('values need a Helm chart among the manifests')

@@ -2,6 +2,7 @@
 import { isArray, trusted, valueAt } from '../../../lib/api/meta/json.ts'
 import type { Service } from '../../../lib/api/types.ts'
 import type { NamedObject } from '../../../cluster/library/manifests.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { storedFormOf } from './stored-form.ts'
 import type { Workload } from './workload.ts'
 
@@ -43,12 +44,16 @@ export function routesTo(
     const { spec } = storedFormOf<Service>(object)
     const selector = Object.entries(spec?.selector ?? {})
     if (selector.length === 0 || selector.some(([key, value]) => labels[key] !== value)) return []
-    return (spec?.ports ?? []).flatMap(({ port, targetPort: target = port }) => {
-      const targetPort =
-        typeof target === 'string' ? ports.find(({ name }) => name === target)?.containerPort : Number(target)
-      const service = { name: object.metadata.name, namespace }
-      return targetPort === undefined ? [] : [{ service, servicePort: port, targetPort }]
-    })
+    return (spec?.ports ?? [])
+      .map(({ port, targetPort: target = port }) => {
+        const targetPort =
+          typeof target === 'string'
+            ? ports.find(({ name }) => name === target)?.containerPort
+            : Number(target)
+        const service = { name: object.metadata.name, namespace }
+        return targetPort === undefined ? undefined : { service, servicePort: port, targetPort }
+      })
+      .filter(isDefined)
   })
 }
 

@@ -4,6 +4,7 @@ import { trusted } from '../../../lib/api/meta/json.ts'
 import type { Container, Deployment, PodTemplateSpec } from '../../../lib/api/types.ts'
 import { prefix } from '../../../kubelet/runtime/fake/pod-script.ts'
 import type { NamedObject } from '../../../cluster/library/manifests.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { storedFormOf } from './stored-form.ts'
 
 export interface Workload {
@@ -26,7 +27,7 @@ export function findWorkload(
   program: readonly string[],
   wanted: string | undefined,
 ): Workload | undefined {
-  const all = objects.flatMap((object) => workloadOf(object) ?? [])
+  const all = objects.map((object) => workloadOf(object)).filter(isDefined)
   const names = all.map(({ name }) => name).join(', ') || 'none'
   if (wanted !== undefined) {
     const found = all.find(({ name }) => name === wanted)

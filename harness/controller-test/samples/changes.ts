@@ -1,6 +1,7 @@
 /** Proposes changes to a custom resource from its CRD's schema. Some of them may be invalid. */
 import { fieldOf, isArray, isObject, setField } from '../../../lib/api/meta/json.ts'
 import type { JSONSchemaProps } from '../../../lib/api/types.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { pick, type Random } from '../../../lib/platform/random.ts'
 
 export interface Change {
@@ -35,9 +36,11 @@ export function proposeChanges(sample: object, schema: JSONSchemaProps, random: 
         field.path.length * (field.value === undefined ? 3 : 1) * (isTypical ? 0.4 : 1) * (field.weight ?? 1)
       const rank = (0.5 + random.float()) * weight
       const proposals = [goodValue(field, random), badValue(field)]
-      return proposals.flatMap((value, index) =>
-        value === undefined ? [] : [{ rank, change: { path: field.path, value, isBad: index === 1 } }],
-      )
+      return proposals
+        .map((value, index) =>
+          value === undefined ? undefined : { rank, change: { path: field.path, value, isBad: index === 1 } },
+        )
+        .filter(isDefined)
     })
     .sort((a, b) => a.rank - b.rank)
     .map(({ change }) => change)
@@ -52,11 +55,12 @@ export function proposeChanges(sample: object, schema: JSONSchemaProps, random: 
 export function proposeTextChanges(sample: object, schema: JSONSchemaProps): readonly Change[] {
   const spared =
     /(name|namespace|ref|key|secret|configMap|class|account|kind|group|version|type|mode|policy)$/i
-  return inputsOf(sample, schema).flatMap(({ path, value }) =>
-    typeof value === 'string' && /^[a-z][\w /-]*$/i.test(value) && !spared.test(String(path.at(-1)))
-      ? { path, value: `${value}-changed`, isBad: false }
-      : [],
-  )
+  return inputsOf(sample, schema)
+    .filter(
+      ({ path, value }) =>
+        typeof value === 'string' && /^[a-z][\w /-]*$/i.test(value) && !spared.test(String(path.at(-1))),
+    )
+    .map(({ path, value }) => ({ path, value: `${value}-changed`, isBad: false }))
 }
 
 /** The fields that a user sets: the spec, or the top-level fields of a kind that has none. */

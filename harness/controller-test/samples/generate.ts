@@ -73,7 +73,8 @@ export async function chooseOutline(
     return chosen
   }
   const proposals = propose((sample, schema) => proposeChanges(sample, schema, random))
-  const [good, bad] = [proposals.filter(({ isBad }) => !isBad), proposals.filter(({ isBad }) => isBad)]
+  const good = proposals.filter(({ isBad }) => !isBad)
+  const bad = proposals.filter(({ isBad }) => isBad)
   const changes = await choose(good, candidatesMax)
   return {
     samples,

@@ -46,7 +46,8 @@ async function probeWith(
 ): Promise<Probe & { isBlocked: boolean }> {
   const { samples = [], manifests, seed = 1 } = config
   let outline: Outline = { samples, changes: [], badChange: undefined, ...holds }
-  const [effective, ignored]: [SampleChange[], SampleChange[]] = [[], []]
+  const effective: SampleChange[] = []
+  const ignored: SampleChange[] = []
   const candidate = (): SampleChange | undefined => outline.changes[effective.length + ignored.length]
   // A controller notes every change in the status of the sample itself.
   const hasEffect = ({ writes }: Monitor['step']): boolean =>
@@ -66,7 +67,8 @@ async function probeWith(
     ...Array<Step>(candidatesMax).fill(attempt),
   ]
   const isLastAttempt = (outcome: StepOutcome, output: readonly string[]): boolean => {
-    const [change, list] = [candidate(), hasEffect(outcome) ? effective : ignored]
+    const change = candidate()
+    const list = hasEffect(outcome) ? effective : ignored
     if (change) list.push(change)
     const isBlocked = effective.length === 0 && ignored.length === changesMax && lacksStub(output)
     return isBlocked || effective.length === changesMax || candidate() === undefined

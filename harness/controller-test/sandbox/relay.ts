@@ -30,7 +30,8 @@ export async function openRelay(from: Endpoint, target: () => Endpoint, patience
           .pipe(client)
           .pipe(other)
         if (client.destroyed) other.destroy()
-        return void client.once('close', () => other.destroySoon())
+        client.once('close', () => other.destroySoon())
+        return
       }
       await pause(retryMs, undefined, { ref: false })
     }

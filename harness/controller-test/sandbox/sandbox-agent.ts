@@ -50,7 +50,9 @@ if (network) {
   await once(socket.bind(53, '127.0.0.1'), 'listening')
   // Without nft, only the controller's own output tells of refused connections.
   await nft(refusalRules).then(
-    () => void reportRefusals().catch(() => {}),
+    () => {
+      void reportRefusals().catch(() => {})
+    },
     () => {},
   )
 }

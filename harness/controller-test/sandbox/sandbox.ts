@@ -192,7 +192,8 @@ export class Sandbox {
   }
 
   async #spawnAgent(script: readonly string[], config: AgentConfig): Promise<void> {
-    const [scriptPath, configPath] = [join(this.#directory, 'start.sh'), join(this.#directory, 'agent.json')]
+    const scriptPath = join(this.#directory, 'start.sh')
+    const configPath = join(this.#directory, 'agent.json')
     writeFileSync(scriptPath, script.join('\n'))
     writeFileSync(configPath, JSON.stringify(config))
     const flags = ['--map-root-user', '--mount', '--uts', ...(this.#hasNetwork ? ['--net'] : [])]

@@ -34,11 +34,9 @@ async function runWith(
   decide: (client: string, atMs: number) => boolean | 'lose',
   kind: 'pause' | 'power-off' = 'pause',
 ) {
-  const [history, stored, zeroMs] = [
-    recorder(cluster, { title: kind, runsDir }),
-    new Array<string>(),
-    cluster.nowMs(),
-  ]
+  const history = recorder(cluster, { title: kind, runsDir })
+  const stored = new Array<string>()
+  const zeroMs = cluster.nowMs()
   const write = (client: string) => () =>
     history.write(client, (value) => {
       const decision = decide(client, cluster.nowMs() - zeroMs)
@@ -88,7 +86,8 @@ t.test("recorded calls are judged by the user's model", async (t) => {
 })
 
 t.test('calls are judged by a model of the catalog, key by key, among their faults', async (t) => {
-  const [history, model] = [recorder<{ type: 'acquire' }, boolean>(cluster, { runsDir }), models.mutex()]
+  const history = recorder<{ type: 'acquire' }, boolean>(cluster, { runsDir })
+  const model = models.mutex()
   const acquire = (key: string) => history.call('c1', { type: 'acquire' }, async () => true, key)
   await Promise.all(['a', 'b'].map(acquire))
   await history.run([pause], [])
@@ -112,7 +111,12 @@ t.test('a fault outlasts an overlapping one, and one that hits nothing warns', a
   await running
   t.notOk(await isCut())
   const miss = { kind: 'kill', target: 'pod/absent', atMs: 0, durationMs: 1 } as const
-  t.match(await warningsOf(async () => void (await cluster.faults.run([miss]))), [/hit nothing.*pod\/absent/])
+  t.match(
+    await warningsOf(async () => {
+      await cluster.faults.run([miss])
+    }),
+    [/hit nothing.*pod\/absent/],
+  )
   await t.rejects(cluster.faults.run([{ ...miss, kind: 'pause' }]), /pods are simulated/)
   await t.rejects(cluster.faults.run([{ ...miss, kind: 'bit-flip' }]), { code: 'E_UNSUPPORTED_FAULT' })
   await t.rejects(cluster.faults.run([{ ...miss, atMs: -1 }]), /atMs must be/)
@@ -175,14 +179,18 @@ t.test(
       ],
     )
     t.same(history.result(model).verdict.doubts, ['no write was acknowledged'])
-    t.match(await warningsOf(async () => void linearizable(history.operations, model)), [
-      /their run did not hold.*no write was ack/s,
-    ])
+    t.match(
+      await warningsOf(async () => {
+        linearizable(history.operations, model)
+      }),
+      [/their run did not hold.*no write was ack/s],
+    )
   },
 )
 
 t.test('a write that returns false may be stored or not, and a read of nothing gets advice', async (t) => {
-  const [history, stored] = [recorder(cluster, { runsDir }), new Array<string>()]
+  const history = recorder(cluster, { runsDir })
+  const stored = new Array<string>()
   await history.write('a', (value) => stored.push(value))
   await history.write('a', (value) => !stored.push(value))
   await history.write('a', () => false)
@@ -199,7 +207,8 @@ t.test('a write that returns false may be stored or not, and a read of nothing g
 t.test(
   'a failed read shows no recovery only after the faults, and if no read has succeeded since',
   async (t) => {
-    const [history, stored] = [recorder(cluster, { runsDir }), new Array<string>()]
+    const history = recorder(cluster, { runsDir })
+    const stored = new Array<string>()
     const failRead = () => t.rejects(history.read(() => Promise.reject(new Error('refused'))))
     await failRead()
     await history.run([pause], [() => history.write('a', (value) => stored.push(value))])
@@ -221,7 +230,8 @@ t.test('a run of release 0.8.0 opens, and keeps its verdict', async (t) => {
 })
 
 t.test('a query builder runs once, and a typo in the read is no failed recovery', async (t) => {
-  const [history, stored] = [recorder(cluster, { runsDir }), new Array<string>()]
+  const history = recorder(cluster, { runsDir })
+  const stored = new Array<string>()
   const query = (value: string): object =>
     new Proxy(
       {},
@@ -233,7 +243,7 @@ t.test('a query builder runs once, and a typo in the read is no failed recovery'
   await history.write('a', query)
   t.equal(stored.length, 1)
   await history.run([pause], [() => history.write('a', query)])
-  await t.rejects(history.read(async () => Object(stored).all()))
+  await t.rejects(history.read(async () => (stored as unknown as { all: () => string[] }).all()))
   t.match(history.result().verdict, { result: 'unknown', doubts: [/mistake: .*all is not a function/] })
 })
 
@@ -275,13 +285,21 @@ t.test('a write that leaves its request running is a mistake, and never a loss',
     faults: cluster.faults,
   }
   for (const perform of [
-    () => void cluster.sleep(5),
-    async () => void cluster.sleep(5),
+    () => {
+      void cluster.sleep(5)
+    },
+    async () => {
+      void cluster.sleep(5)
+    },
     () => [cluster.sleep(5)],
     () => execFile('true'),
   ]) {
     const history = recorder(real, { runsDir })
-    t.ok(await history.write('a', () => void spawnSync('true')))
+    t.ok(
+      await history.write('a', () => {
+        spawnSync('true')
+      }),
+    )
     await t.rejects(history.write('a', perform), /write returned before its request had finished/)
     await history.read(async () => [])
     t.match(history.result().verdict, { result: 'unknown', doubts: [/the client has a mistake/] })
@@ -311,9 +329,9 @@ t.test('a run is saved while a client or the read hangs', async (t) => {
 })
 
 t.test('a client that never succeeds, and a power-off, give warnings', async (t) => {
-  const warnings = await warningsOf(
-    async () => void (await runWith((client) => client === 'a' || JSON.parse('{'), 'power-off')),
-  )
+  const warnings = await warningsOf(async () => {
+    await runWith((client) => client === 'a' || JSON.parse('{'), 'power-off')
+  })
   t.match(warnings, [/the client b never succeeded: .*JSON/, /syncing was not tested/])
 })
 
@@ -368,7 +386,9 @@ t.test('a test says which crashes it lacked, and renews only its own claims', as
   t.match(await kill('pod/db-0'), /✓ held.*only in memory if another replica survives/s)
   t.match(await kill(...app.targets.pods), /✓ held.*\(no partition\), or a missing fsync/s)
   t.same(
-    (await claims.list()).items.flatMap(({ metadata: { uid, name } }) => (uids.includes(uid) ? name : [])),
+    (await claims.list()).items
+      .filter(({ metadata: { uid } }) => uids.includes(uid))
+      .map(({ metadata: { name } }) => name),
     ['data-other-db-0'],
   )
   await t.rejects(
@@ -434,10 +454,8 @@ t.test('a program that throws or is interrupted saves its run, and each has valu
       ],
       { encoding: 'utf8' },
     )
-  const [thrown, interrupted] = [
-    end('thrown', 'null.x'),
-    end('interrupted', "process.kill(process.pid, 'SIGINT')"),
-  ]
+  const thrown = end('thrown', 'null.x')
+  const interrupted = end('interrupted', "process.kill(process.pid, 'SIGINT')")
   t.match([thrown, interrupted], [{ status: 1, stderr: 'thrown-1/report.html' }, { signal: 'SIGINT' }])
   t.match(saved('interrupted-1').verdict.doubts, ['got SIGINT'])
   t.not(thrown.stdout, interrupted.stdout)

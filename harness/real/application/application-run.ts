@@ -5,12 +5,13 @@
 import { dirname } from 'node:path'
 import { clusterPaths } from '../../../cluster/definition/cluster-file.ts'
 import { type ClusterInternals, clusterInternals } from '../../../cluster/library/internals.ts'
-import { fieldOf } from '../../../lib/api/meta/json.ts'
+import { fieldOf, trusted } from '../../../lib/api/meta/json.ts'
 import type { Pod } from '../../../lib/api/types.ts'
 import { completed, type Schedule, type WrittenSchedule } from '../../../lib/faults/fault.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { withAnySignal } from '../../../lib/platform/async/signals.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
+import { propertiesOf } from '../../../lib/platform/narrowing.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { warn, warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
 import { duration } from '../../../lib/trace/wording.ts'
@@ -62,7 +63,7 @@ export function recorder<Input = unknown, Output = unknown>(
 
 /** The recorder whose `operations` these are, so that a check of them can show the faults and pods too. */
 export function recorderOf(operations: unknown): Pick<Recorder, 'result'> | undefined {
-  return Object(operations)[recorderKey]
+  return trusted(propertiesOf(operations)[recorderKey])
 }
 
 /** What the recorder learns in the course of a run, apart from the operations and the faults. */
@@ -208,11 +209,11 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     this.#notes.failure = undefined
     return this.#observed(() => this.#excusingBackOffs(wait)).catch((error: unknown) => {
       const unready = this.#pods?.unready() ?? []
-      const isRepeated = unready.length > 0 && Object(error).cause instanceof UnreadyPods
+      const isRepeated = unready.length > 0 && propertiesOf(error).cause instanceof UnreadyPods
       const message = [...unready, isRepeated ? messageOf(error).split('\n')[0] : errorText(error)].join('\n')
       // A TypeError or the like is the client's mistake, except in `Application.test`. That has seen its
       // client work, so a later such error comes from an unexpected response.
-      const isTypo = this.#testedPods === undefined && isProgramError(Object(error).cause ?? error)
+      const isTypo = this.#testedPods === undefined && isProgramError(propertiesOf(error).cause ?? error)
       const isMistake = error instanceof ClientMistake || isTypo
       if (!this.#internals?.closed.aborted) this.#notes.failure = { message, atMs: this.#nowMs(), isMistake }
       throw error
@@ -243,7 +244,9 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     const cluster = this.#cluster
     await this.syncDisksOnce()
     await this.#faults.readLayout(this.#internals?.settings.machines !== undefined)
-    let [pauseMs, isOver, runningCount] = [this.#options.intervalMs, false, clients.length]
+    let pauseMs = this.#options.intervalMs
+    let isOver = false
+    let runningCount = clients.length
     const repeat = async (client: () => unknown): Promise<void> => {
       for (; !isOver; await cluster.sleep(pauseMs)) await client()
     }
@@ -314,7 +317,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
 
   /** The run so far, with its verdict. */
   #snapshot<State>(model?: Model<State, Input, Output>, limits?: SearchLimits, interruption?: string): Run {
-    const [operations, endMs] = [withoutFalseFailures(this.#recorder.operations), this.#nowMs() + 1]
+    const operations = withoutFalseFailures(this.#recorder.operations)
+    const endMs = this.#nowMs() + 1
     const history = { operations, watches: [], startRevision: 0, isShared: true, stalls: [] }
     const record = this.#record(model, endMs)
     const interruptions = interruption ? [interruption, ...record.interruptions] : record.interruptions
@@ -365,7 +369,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
    * twice.
    */
   #replicas(): { readonly pods: readonly Pod[]; readonly areSelected: boolean } {
-    const [all = [], deployed = []] = [this.#pods?.pods, this.#pods?.deployedPods]
+    const all = this.#pods?.pods ?? []
+    const deployed = this.#pods?.deployedPods ?? []
     const tested =
       this.#testedPods && all.filter(({ metadata }) => this.#testedPods?.includes(podTarget(metadata)))
     const selected = tested ?? (deployed.length > 0 ? deployed : undefined)
@@ -396,7 +401,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
    */
   async #savingIfHung<T>(who: string, work: Promise<T>): Promise<T> {
     if (this.#internals === undefined) return work
-    const [{ settings, platform, closed }, ended] = [this.#internals, new AbortController()]
+    const { settings, platform, closed } = this.#internals
+    const ended = new AbortController()
     // Twice the timeout, so that a `waitFor` in the user's code times out first.
     const limitMs = 2 * settings.timeoutMs
     const save = (): void => {
@@ -448,7 +454,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
    * volumes would also show what the application writes when it restarts.
    */
   #noteVolumeUses(): void {
-    const [volumes, atMs] = [this.#volumes, this.#nowMs()]
+    const volumes = this.#volumes
+    const atMs = this.#nowMs()
     if (volumes === undefined) return
     const isDue = this.#faults.strikes(atMs).length === 0 && atMs - this.#volumeUses.atMs >= pollMs
     if (isDue || this.#volumeUses.uses.length === 0)

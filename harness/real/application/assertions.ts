@@ -1,6 +1,7 @@
 /** The assertions of `skedia/testing`, which turn a verdict into what a test runner and fast-check expect. */
 import fc from 'fast-check'
 import { trusted } from '../../../lib/api/meta/json.ts'
+import { propertiesOf } from '../../../lib/platform/narrowing.ts'
 import { warn, warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
 import type { SearchLimits } from '../../checkers/engine/budget.ts'
 import type { AnyModel, Model } from '../../checkers/models/model.ts'
@@ -47,14 +48,14 @@ export function linearizable(subject: unknown, second?: unknown, third?: Lineari
   const isModel =
     typeof second === 'function' ||
     typeof second === 'string' ||
-    ['init', 'step'].some((name) => name in Object(second))
+    ['init', 'step'].some((name) => name in propertiesOf(second))
   const model = isModel ? trusted<AnyModel>(second) : undefined
   // `runs.every(linearizable)` passes an index and the list, which are not options.
   const options =
     typeof second === 'number'
       ? {}
       : trusted<LinearizableOptions>((isModel ? third : (second ?? third)) ?? {})
-  if (model || !('verdict' in Object(subject))) {
+  if (model || !('verdict' in propertiesOf(subject))) {
     warnOfUnknownOptions('linearizable', options, ['onInconclusive', ...limitNames])
     const recorded = model && recorderOf(subject)?.result(model, options)
     if (recorded?.verdict.result === 'held') return true

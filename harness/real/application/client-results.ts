@@ -2,6 +2,7 @@
 import { createHook } from 'node:async_hooks'
 import { codeOf, messageOf } from '../../../lib/platform/assert.ts'
 import { showValue } from '../../../lib/platform/encoding/show-value.ts'
+import { propertiesOf } from '../../../lib/platform/narrowing.ts'
 import { clipped } from '../../../lib/trace/wording.ts'
 
 /** An error in the user's client that no retry can cure. */
@@ -19,8 +20,12 @@ export async function callClient<T>(
 ): Promise<{ readonly result: T; readonly missing?: 'return' | 'await' }> {
   const running = new Set<number>()
   const hook = createHook({
-    init: (id, type) => void (requestTypes.includes(type) && running.add(id)),
-    promiseResolve: (id) => void running.delete(id),
+    init: (id, type) => {
+      if (requestTypes.includes(type)) running.add(id)
+    },
+    promiseResolve: (id) => {
+      running.delete(id)
+    },
   }).enable()
   let returned: T | Promise<T>
   try {
@@ -36,13 +41,13 @@ export async function callClient<T>(
   const hasFinished = (await Promise.race([work, Promise.resolve(running)])) !== running
   const result = await work
   const isHandle =
-    typeof Object(result).on === 'function' || (Array.isArray(result) && result.some(isPromise))
+    typeof propertiesOf(result).on === 'function' || (Array.isArray(result) && result.some(isPromise))
   if (!hasStartedWork || !hasFinished || (result !== undefined && !isHandle)) return { result }
   return { result, missing: isPromise(returned) ? 'await' : 'return' }
 }
 
 function isPromise(value: unknown): boolean {
-  return typeof Object(value).then === 'function'
+  return typeof propertiesOf(value).then === 'function'
 }
 
 /**
@@ -59,7 +64,7 @@ export function throwIfFailure(result: unknown): void {
     status,
     statusCode = status,
     exitCode = pid && status,
-  } = Object(result)
+  } = propertiesOf(result)
   if (error instanceof Error) throw error
   if (typeof statusCode === 'number' && statusCode >= 300)
     throw new Error(`write returned a Response with the status ${statusCode}`)
@@ -92,14 +97,14 @@ export function requireUnchanged(found: readonly string[], written: ReadonlySet<
 
 /** Whether the error comes from the client's own code. `fetch` throws a TypeError too, but with a cause. */
 export function isProgramError(error: unknown): boolean {
-  if (String(Object(error).syscall).startsWith('spawn')) return true
+  if (String(propertiesOf(error).syscall).startsWith('spawn')) return true
   const isBuiltIn = [TypeError, ReferenceError, SyntaxError, RangeError].some((type) => error instanceof type)
-  return isBuiltIn && Object(error).cause === undefined
+  return isBuiltIn && propertiesOf(error).cause === undefined
 }
 
 /** Whether the error may be the application's refusal, and not a failure to reach the application. */
 export function isResponse(error: unknown): boolean {
-  const code = codeOf(Object(error).cause ?? error) ?? ''
+  const code = codeOf(propertiesOf(error).cause ?? error) ?? ''
   return !isProgramError(error) && !/^(ECONN|EHOST|ENET|ENOTFOUND|EAI_|EPIPE|ETIMEDOUT|UND_ERR)/.test(code)
 }
 
@@ -108,9 +113,9 @@ export function isResponse(error: unknown): boolean {
  * `waitFor`, it is the first line and the cause.
  */
 export function errorText(error: unknown): string {
-  const { cause, stderr } = Object(error)
+  const { cause, stderr } = propertiesOf(error)
   const own = String(stderr ?? '') || messageOf(error)
-  const parts = 'cause' in Object(error) ? [own.split('\n')[0], cause && messageOf(cause)] : [own]
+  const parts = 'cause' in propertiesOf(error) ? [own.split('\n')[0], cause && messageOf(cause)] : [own]
   const text = parts
     .filter(Boolean)
     .join(': ')

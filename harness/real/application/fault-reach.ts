@@ -9,6 +9,7 @@ import {
 import { type Groups, sidesOf } from '../../../lib/faults/active/partition.ts'
 import { type Injection, roles } from '../../../lib/faults/fault.ts'
 import { FaultRefused } from '../../../lib/faults/refusal.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 
 export interface PlacedPod {
   /** The pod as a target in a schedule, such as `pod/db-0`. */
@@ -44,14 +45,16 @@ function parsedFaultsOf({ fault, targets }: Injection, layout: Layout): readonly
   const named = (group: readonly string[]) => group.filter((name) => !roles.includes(name))
   const resolved =
     fault.kind === 'split' ? { ...fault, with: named(fault.with), from: named(fault.from) } : fault
-  return targets.flatMap((target) => {
-    try {
-      return parseFault(layout, { ...resolved, target })
-    } catch (error) {
-      if (error instanceof FaultRefused) return []
-      throw error
-    }
-  })
+  return targets
+    .map((target) => {
+      try {
+        return parseFault(layout, { ...resolved, target })
+      } catch (error) {
+        if (error instanceof FaultRefused) return undefined
+        throw error
+      }
+    })
+    .filter(isDefined)
 }
 
 /**
@@ -63,7 +66,10 @@ function separatedPods(groups: Groups, pods: readonly PlacedPod[], layout: Layou
   const sideOf = ({ name, node }: PlacedPod): number | undefined =>
     sides.pods[parseTarget(name).name] ?? sides.processes[node] ?? sides.otherPods
   const isPeer = ({ kind }: FaultTarget): boolean => kind === 'pod' || kind === 'api'
-  const occupied = [...pods.map(sideOf), ...groups.flatMap((group, side) => (group.some(isPeer) ? side : []))]
+  const occupied = [
+    ...pods.map(sideOf),
+    ...groups.map((group, side) => (group.some(isPeer) ? side : undefined)).filter(isDefined),
+  ]
   return pods.filter((pod) => {
     const own = sideOf(pod)
     return own !== undefined && occupied.some((side) => side !== undefined && side !== own)

@@ -46,7 +46,11 @@ type Client = Pick<ApplicationClient, 'write' | 'read'>
 /** Each mistake, and the words that must name it. */
 const mistakes: Readonly<Record<string, readonly [(store: SimulatedStore) => Partial<Client>, RegExp]>> = {
   'a write without return': [
-    (store) => ({ write: (replica, value) => void store.write(replica, value).catch(() => {}) }),
+    (store) => ({
+      write: (replica, value) => {
+        void store.write(replica, value).catch(() => {})
+      },
+    }),
     /must return the promise/,
   ],
   'a write that hides its errors': [
@@ -54,7 +58,7 @@ const mistakes: Readonly<Record<string, readonly [(store: SimulatedStore) => Par
     /must throw or return false when it fails/,
   ],
   'a write with a typo': [
-    (store) => ({ write: () => Object(store).wirte() }),
+    (store) => ({ write: () => (store as unknown as { wirte: () => void }).wirte() }),
     /cannot write: .*wirte is not a function/,
   ],
   'a read of rows': [
@@ -83,7 +87,8 @@ const mistakes: Readonly<Record<string, readonly [(store: SimulatedStore) => Par
 
 async function install(installation: Installation) {
   const cluster = await startCluster({ isolation: 'sim', members: 1, apiservers: 1, nodes: 3, timeoutMs })
-  const [namespace, manifests] = ['shop', manifestsOf(installation, 'shop')]
+  const namespace = 'shop'
+  const manifests = manifestsOf(installation, 'shop')
   const store = new SimulatedStore(cluster, namespace, installation)
   await cluster.apply(...trusted<[]>(installation.source === 'selector' ? manifests : []))
   const app = await deploy(cluster, {
@@ -110,7 +115,10 @@ async function install(installation: Installation) {
     const added = [`${cluster.nowMs()}`]
     const call = async (replica: Replica): Promise<void> => {
       const value = `${replica.name} ${cluster.nowMs()}`
-      const add = () => store.write(replica, value).then(() => void added.push(value))
+      const add = () =>
+        store.write(replica, value).then(() => {
+          added.push(value)
+        })
       await history.call(replica.name, { type: 'add', value }, add)
       for (const wanted of added.slice(1, 2).concat(added.slice(-3)))
         await history.call(replica.name, { type: 'contains', value: wanted }, async () =>
@@ -275,7 +283,8 @@ t.test('the back-off of earlier kills is not charged to the store', { timeout },
 t.test('a fault that touches no replica proves nothing', { timeout }, async (t) => {
   const { cluster, targets, run } = await install({ ...plain, replicaCount: 1, kind: 'Deployment' })
   t.teardown(() => cluster.close())
-  const [own = '', timed] = [targets.nodes[0], { atMs: 300, durationMs: 300 }]
+  const [own = ''] = targets.nodes
+  const timed = { atMs: 300, durationMs: 300 }
   const schedule: Schedule = [
     { kind: 'power-off', target: own === 'node/n1' ? 'node/n2' : 'node/n1', ...timed },
     { kind: 'kill', target: own.replace('node/', ''), ...timed },

@@ -6,7 +6,7 @@ t.test('a flood is bounded, is reported, and leaves the rare line', async (t) =>
   for (let atMs = 0; atMs < 10_000; atMs += 1)
     log.add(atMs, atMs === 3000 ? '\u001b[31mpromoted\u0007' : `request ${atMs}`)
   log.add(10_000, 'x'.repeat(100_000))
-  const texts = log.events.flatMap((event) => ('text' in event ? event.text : []))
+  const texts = log.events.filter((event) => 'text' in event).map((event) => event.text)
   t.ok(texts.length <= 2001 && texts.every(({ length }) => length <= 500))
   t.match(texts[0], `${(10_002 - texts.length).toLocaleString('en')} lines are omitted`)
   t.ok(texts.includes('promoted'))

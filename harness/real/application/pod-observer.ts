@@ -15,6 +15,7 @@ import type { ClusterInternals } from '../../../cluster/library/internals.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { sleep, withDeadline } from '../../../lib/platform/clock.ts'
 import { withAnySignal } from '../../../lib/platform/async/signals.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { PodState, TraceEvent } from '../../../lib/trace/events.ts'
 import { describePod } from '../../../lib/trace/pod-sentences.ts'
 import type { PlacedPod } from './fault-reach.ts'
@@ -223,7 +224,8 @@ export class PodObserver {
    */
   async #tail(pod: Pod, container: ContainerStatus, parent: AbortSignal, isFollowed: boolean): Promise<void> {
     const { name, restartCount, containerID } = container
-    const [key, target] = [`${pod.metadata.uid} ${name}`, podTarget(pod.metadata)]
+    const key = `${pod.metadata.uid} ${name}`
+    const target = podTarget(pod.metadata)
     const tail = this.#tails.get(key) ?? { readMs: this.#zeroWallMs - earlierLogsMs, restarts: 0 }
     const hasRestarted = tail.restarts < restartCount
     if (
@@ -234,7 +236,8 @@ export class PodObserver {
       return
     if (!this.#logs.has(target) && this.#logs.size >= loggedPodsMax)
       return this.#noteProblem('API', `Only the logs of ${loggedPodsMax} pods are recorded.`)
-    const [log, request] = [this.#logs.get(target) ?? new PodLog(target), new AbortController()]
+    const log = this.#logs.get(target) ?? new PodLog(target)
+    const request = new AbortController()
     tail.request?.abort()
     this.#logs.set(target, log)
     this.#tails.set(key, Object.assign(tail, { request, restarts: restartCount }))
@@ -263,11 +266,12 @@ export class PodObserver {
     const sinceMs = tail.readMs
     const url = `${path}&timestamps=true&sinceTime=${new Date(sinceMs).toISOString().slice(0, 19)}Z`
     const { status, body } = await this.#cluster.send({ method: 'GET', url, signal, isAdmin: true })
-    const [decoder, cancel] = [new TextDecoder(), () => body.cancel()]
+    const decoder = new TextDecoder()
+    const cancel = () => body.cancel()
     signal.addEventListener('abort', cancel)
     try {
       if (status !== 200) throw new Error(`the apiserver responded with ${status}`)
-      for (let [partial, hasEnded] = ['', false]; !hasEnded && !signal.aborted; ) {
+      for (let partial = '', hasEnded = false; !hasEnded && !signal.aborted; ) {
         const chunk = await body.read()
         signal.throwIfAborted()
         hasEnded = chunk === undefined
@@ -294,7 +298,9 @@ export function podTarget({ namespace, name }: Pick<Pod['metadata'], 'namespace'
 }
 
 export function placeOf({ metadata, spec }: Pod): PlacedPod {
-  const claims = (spec?.volumes ?? []).flatMap((volume) => volume.persistentVolumeClaim?.claimName ?? [])
+  const claims = (spec?.volumes ?? [])
+    .map((volume) => volume.persistentVolumeClaim?.claimName)
+    .filter(isDefined)
   return {
     name: podTarget(metadata),
     node: `${spec?.nodeName}`,

@@ -12,6 +12,7 @@ import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import type { Pod } from '../../../lib/api/types.ts'
 import { parseTarget } from '../../../lib/faults/active/fault-target.ts'
 import { Semaphore } from '../../../lib/platform/async/semaphore.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { describePod } from '../../../lib/trace/pod-sentences.ts'
 import { byName } from '../../../lib/trace/wording.ts'
 import { podNameLabel, podTarget, replicaKey, stateOf, UnreadyPods } from './pod-observer.ts'
@@ -232,10 +233,12 @@ export class Replicas {
 
   /** The claims that a StatefulSet (as `<volume>-<pod>`) or the manifests would create again. */
   #ownClaimsOf({ metadata, spec }: Pod): readonly string[] {
-    return (spec?.volumes ?? []).flatMap(({ name, persistentVolumeClaim: { claimName } = {} }) => {
-      const isListed = this.#deployment.setup && this.#isInManifests(persistentVolumeClaims.kind, claimName)
-      return claimName && (isListed || claimName === `${name}-${metadata.name}`) ? claimName : []
-    })
+    return (spec?.volumes ?? [])
+      .map(({ name, persistentVolumeClaim: { claimName } = {} }) => {
+        const isListed = this.#deployment.setup && this.#isInManifests(persistentVolumeClaims.kind, claimName)
+        return claimName && (isListed || claimName === `${name}-${metadata.name}`) ? claimName : undefined
+      })
+      .filter(isDefined)
   }
 
   #isInManifests(kind: string, name: string | undefined): boolean {

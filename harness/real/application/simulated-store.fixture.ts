@@ -41,7 +41,8 @@ const deferralMs = 400
 const bootMs = 300
 
 export function manifestsOf({ kind, replicaCount }: StoreShape, namespace: string): readonly object[] {
-  const [metadata, labels] = [{ name: 'db', namespace }, { app: 'db' }]
+  const metadata = { name: 'db', namespace }
+  const labels = { app: 'db' }
   const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } }
   const containers = [{ name: 'db', image: 'db', ports: [{ containerPort: 80 }] }]
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'db' } }]
@@ -132,7 +133,8 @@ export class SimulatedStore {
     const container = this.#containers.get(index)
     const isCutOff = [...this.#active.values()].some(({ fault, targets }) => {
       const side = [...targets, ...(fault.kind === 'split' ? fault.with : [])]
-      const [isHit, isSenderHit] = [container, from].map((one) => side.includes(`node/${one?.node}`))
+      const isHit = side.includes(`node/${container?.node}`)
+      const isSenderHit = side.includes(`node/${from?.node}`)
       return fault.kind === 'split' ? from !== undefined && isHit !== isSenderHit : isHit || isSenderHit
     })
     if (container?.process === undefined || isCutOff) throw new Error('connection refused')
@@ -142,13 +144,19 @@ export class SimulatedStore {
 
   #suffer(injection: Injection): void {
     const { fault, targets, endMs } = injection
-    if (Number.isFinite(endMs)) return void this.#active.delete(fault)
+    if (Number.isFinite(endMs)) {
+      this.#active.delete(fault)
+      return
+    }
     this.#active.set(fault, injection)
     for (const container of this.#containers.values()) {
       const hasLostPower = fault.kind === 'power-off' && targets.includes(`node/${container.node}`)
       const isKilled = fault.kind === 'kill' && targets.includes(`pod/${this.#namespace}/${container.pod}`)
       if (hasLostPower) container.disk.unsynced = []
-      if (hasLostPower || isKilled) [container.process, this.#killedAtMs] = [undefined, this.#cluster.nowMs()]
+      if (hasLostPower || isKilled) {
+        container.process = undefined
+        this.#killedAtMs = this.#cluster.nowMs()
+      }
     }
   }
 
@@ -164,10 +172,8 @@ export class SimulatedStore {
     const claims = await client.resource(resources.persistentVolumeClaims, this.#namespace).list()
     const pods = await client.resource(resources.pods, this.#namespace).list()
     for (const { metadata, spec, status } of askedAtMs < this.#killedAtMs ? [] : pods.items) {
-      const [index, { containerID: id, state } = {}] = [
-        this.#indexOf(metadata),
-        status?.containerStatuses?.[0],
-      ]
+      const index = this.#indexOf(metadata)
+      const { containerID: id, state } = status?.containerStatuses?.[0] ?? {}
       const claimName = spec?.volumes?.find(({ name }) => name === 'data')?.persistentVolumeClaim?.claimName
       const uid = `${claims.items.find((claim) => claim.metadata.name === claimName)?.metadata.uid}`
       const key = `${metadata.uid} ${id} ${state?.running?.startedAt}`

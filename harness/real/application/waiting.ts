@@ -1,5 +1,7 @@
 /** Waits for an application. */
 import type { Cluster } from '../../../cluster/library/types.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { propertiesOf } from '../../../lib/platform/narrowing.ts'
 import { ClientMistake, isProgramError } from './client-results.ts'
 
 const retryMs = 250
@@ -15,7 +17,9 @@ const patienceMs = 5_000
  */
 export function until<T>(cluster: Cluster, what: string, probe: () => Promise<T>, signal?: AbortSignal) {
   let dueMs = -Infinity
-  const postpone = (): void => void (dueMs = cluster.nowMs() + retryMs)
+  const postpone = (): void => {
+    dueMs = cluster.nowMs() + retryMs
+  }
   const paced = async () => (cluster.nowMs() < dueMs ? undefined : probe().finally(postpone))
   return cluster.waitFor(what, paced, { signal })
 }
@@ -28,10 +32,10 @@ export function untilClientWorks<T>(cluster: Cluster, what: string, probe: () =>
   const hopeless = new AbortController()
   let failingSinceMs = Infinity
   const classify = (error: unknown): never => {
-    const cause: unknown = isProgramError(error) ? error : Object(error).cause
+    const cause: unknown = isProgramError(error) ? error : propertiesOf(error).cause
     failingSinceMs = isProgramError(cause) ? Math.min(failingSinceMs, cluster.nowMs()) : Infinity
     if (cause instanceof ClientMistake || cluster.nowMs() - failingSinceMs >= patienceMs)
-      hopeless.abort(new ClientMistake(Object(error).message))
+      hopeless.abort(new ClientMistake(messageOf(error)))
     throw error
   }
   return until(cluster, what, () => probe().catch(classify), hopeless.signal)

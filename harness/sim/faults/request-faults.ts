@@ -130,9 +130,9 @@ export class RequestFaults {
     const isRestart = ({ fault, targets }: Injection): boolean =>
       (fault.kind === 'kill' || fault.kind === 'stop') &&
       targets.every((name) => isOfKind(name, 'controller-manager', 'scheduler', 'kubelet'))
-    const scheduled = strikes().flatMap((injection) =>
-      isRestart(injection) ? [] : { ...injection, endMs: injection.endMs + recoveryMs },
-    )
+    const scheduled = strikes()
+      .filter((injection) => !isRestart(injection))
+      .map((injection) => ({ ...injection, endMs: injection.endMs + recoveryMs }))
     return [...this.#delays, ...scheduled]
   }
 }

@@ -16,8 +16,8 @@ export class Refinement {
     const { name, before, after, records, checkpointIndex, sent } = step
     const next = follow(this.#state, {
       server: after.id,
-      hardStates: records.flatMap((record) => (record.type === 'hard-state' ? record.hardState : [])),
-      entries: records.flatMap((record) => (record.type === 'entries' ? record.entries : [])),
+      hardStates: records.filter((record) => record.type === 'hard-state').map((record) => record.hardState),
+      entries: records.filter((record) => record.type === 'entries').flatMap((record) => record.entries),
       checkpointIndex,
       sent,
       leadsTerm: after.role === 'leader' ? after.term : undefined,

@@ -33,10 +33,14 @@ export async function replayRun(kept: Run, options: Pick<LayerRunOptions, 'onSta
 
 /** A warning if the replay ended with another result, or with the violation of another checker. */
 export function changeOfVerdict(kept: Run, replayed: Run): string | undefined {
-  const [before, now] = [kept, replayed].map(({ verdict: { result, violations } }) =>
-    violations[0] ? `${result} (${violations[0].checker})` : result === 'held' ? result : 'inconclusive',
-  )
+  const before = verdictText(kept)
+  const now = verdictText(replayed)
   return before === now ? undefined : `the verdict has changed: it was saved as ${before}, and is now ${now}`
+}
+
+function verdictText({ verdict: { result, violations } }: Run): string {
+  if (violations[0]) return `${result} (${violations[0].checker})`
+  return result === 'held' ? result : 'inconclusive'
 }
 
 /** What a run observed. Most layers record no operations, so the history alone cannot tell runs apart. */

@@ -2,6 +2,7 @@
 import { trusted } from '../../../lib/api/meta/json.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
+import { propertiesOf } from '../../../lib/platform/narrowing.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { pick } from '../../../lib/platform/random.ts'
 import { SimWorld } from '../../../lib/platform/sim/index.ts'
@@ -196,8 +197,8 @@ export class Simulation {
   /** A task that fails is a violation. */
   background(name: string, task: Promise<unknown>): void {
     task.catch((error: unknown) => {
-      const { stack } = Object(error)
-      this.violate(name, messageOf(error), stack && { stack })
+      const { stack } = propertiesOf(error)
+      this.violate(name, messageOf(error), typeof stack === 'string' ? { stack } : undefined)
     })
   }
 

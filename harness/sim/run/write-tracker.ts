@@ -90,7 +90,8 @@ export class WriteTracker {
         })
       },
       write: (write) => {
-        const [sentMs, { revision }] = [simulation.world.nowMs, this.#objects]
+        const sentMs = simulation.world.nowMs
+        const { revision } = this.#objects
         if (simulation.isRecorded)
           this.#sent.set(write.origin, { sentMs, revision, reads, delivered: { ...delivered } })
         return backend.write(write)
@@ -159,17 +160,18 @@ export class WriteTracker {
     })
     const urls = this.#requests
       .filter(({ process, atMs }) => process === origin.process && sent.sentMs <= atMs && atMs <= change.atMs)
-      .flatMap(({ url }) => (url.pathname.endsWith(path) ? url : []))
+      .filter(({ url }) => url.pathname.endsWith(path))
+      .map(({ url }) => url)
     // Keep only the requests of the first term. While the write was in flight, its process may have begun
     // another term and written to the same path.
     const termOf = (url: URL) => parseFencedPath(url.pathname)?.term
     const term = urls[0] && termOf(urls[0])
-    const apiservers = urls.flatMap((url) => (termOf(url)?.id === term?.id ? url.hostname : []))
+    const apiservers = urls.filter((url) => termOf(url)?.id === term?.id).map((url) => url.hostname)
     const termAt = (at: number): string =>
       termRecordOf(this.#objects.get(leases, `${term?.namespace}/${term?.leaseName}`, at))?.id ?? 'none'
-    const settings = (['propagationPolicy', 'gracePeriodSeconds'] as const).flatMap((option) =>
-      options[option] === undefined ? [] : `${option} ${options[option]}`,
-    )
+    const settings = (['propagationPolicy', 'gracePeriodSeconds'] as const)
+      .filter((option) => options[option] !== undefined)
+      .map((option) => `${option} ${options[option]}`)
     return {
       ...known,
       sender: origin.process,

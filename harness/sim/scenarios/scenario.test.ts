@@ -32,8 +32,10 @@ t.test('only the store has an ending, but a saved scenario of the plane may stil
 })
 
 t.test('removing a fault leaves an overlapping one active', (t) => {
-  const [overrides, link] = [new Overrides(), { delayMs: 1 }]
-  const [first, second] = [overrides.set(link, 'delayMs', 2), overrides.set(link, 'delayMs', 3)]
+  const overrides = new Overrides()
+  const link = { delayMs: 1 }
+  const first = overrides.set(link, 'delayMs', 2)
+  const second = overrides.set(link, 'delayMs', 3)
   first()
   t.equal(link.delayMs, 3)
   second()

@@ -114,7 +114,9 @@ export async function runBatch(
   if (signal?.aborted) return
   const child = await processes.spawn({ command: node, args: [...workerFlags, script] })
   child.send?.(`${JSON.stringify(batch)}\n`)
-  const kill = (): void => void child.kill('SIGKILL')
+  const kill = (): void => {
+    child.kill('SIGKILL')
+  }
   if (signal?.aborted) kill()
   signal?.addEventListener('abort', kill)
   let errors = ''

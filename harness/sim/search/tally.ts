@@ -101,7 +101,7 @@ export class Tally {
       [unknown, 'ended without a verdict (see "?" above)'],
       [cutShort, 'ran only in part, for the survey of layers and workloads'],
     ] as const
-    const parts = others.flatMap(([count, fate]) => (count > 0 ? `${count} ${fate}` : []))
+    const parts = others.filter(([count]) => count > 0).map(([count, fate]) => `${count} ${fate}`)
     return [`${held - nondeterministic} of ${this.count} seeds held`, ...parts].join('; ')
   }
 

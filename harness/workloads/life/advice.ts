@@ -62,10 +62,13 @@ export async function follow(site: Site, here: string, fixes: readonly Fix[], de
     const args = argumentsOf(site, machine, command)
     if (args === undefined) continue
     hasActed = true
-    let [outcome, last] = [await site.run(machine, args), machine]
+    let outcome = await site.run(machine, args)
+    let last = machine
     const target = /its output on ([\d.]+)/.exec(why)?.[1] ?? here
-    if (outcome.printed && site.machines().includes(target))
-      [outcome, last] = [await site.run(target, outcome.printed.split(' ').slice(1)), target]
+    if (outcome.printed && site.machines().includes(target)) {
+      outcome = await site.run(target, outcome.printed.split(' ').slice(1))
+      last = target
+    }
     if (depth < depthMax && !outcome.isOk) await follow(site, last, outcome.advice[0] ?? [], depth + 1)
   }
   return hasActed

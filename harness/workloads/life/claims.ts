@@ -86,7 +86,8 @@ export class Claims {
     if (!actions.some((one) => one === action)) return machine.skedia(...args)
     if (target === 'all') return this.#healAll(machine)
     if (target === podTarget) return this.#runOnPod(machine, args)
-    const [before, hidden] = [this.#states(), this.#active()]
+    const before = this.#states()
+    const hidden = this.#active()
     const outcome = await machine.skedia(...args)
     const { name = target, changed = true } = outcome.acted ?? {}
     if (args.includes('--from')) {
@@ -126,7 +127,8 @@ export class Claims {
     const outcome = await machine.skedia('heal', 'all')
     this.#hidden = []
     this.knowsAllFaults &&= outcome.isOk
-    const [after, changed] = [this.#faulty(), outcome.acted?.changed]
+    const after = this.#faulty()
+    const changed = outcome.acted?.changed
     if (!this.knowsAllFaults || (after.length === 0 && (changed || before.length === 0))) return outcome
     throw new LifeViolation(
       'commands are true',
@@ -203,7 +205,9 @@ export class Claims {
   #faulty(): readonly string[] {
     const stateOf = this.#states()
     return [
-      ...this.#observer.cluster.processes.flatMap(({ name }) => (stateOf(name) === 'running' ? [] : name)),
+      ...this.#observer.cluster.processes
+        .filter(({ name }) => stateOf(name) !== 'running')
+        .map(({ name }) => name),
       ...(isFrozenAlone(this.#observer) ? [podTarget] : []),
       ...this.#active().flatMap(({ names }) => names),
     ]

@@ -100,7 +100,8 @@ function checkStatuses(observer: Observer): Promise<void> {
         ...(status?.initContainerStatuses ?? []),
         ...(status?.containerStatuses ?? []),
       ])
-      .flatMap(({ state, containerID = '' }) => (state?.running ? containerID.replace(/^.*\/\//, '') : []))
+      .filter(({ state }) => state?.running)
+      .map(({ containerID = '' }) => containerID.replace(/^.*\/\//, ''))
     return differs(reported.toSorted(), runningContainers(observer).toSorted())
   })
 }
@@ -108,7 +109,8 @@ function checkStatuses(observer: Observer): Promise<void> {
 /** The container starts again after it has exited, or has failed its liveness probe. */
 async function checkRestart(observer: Observer, random: Random): Promise<void> {
   const count = async () => (await observer.pod(survivor)).status?.containerStatuses?.[0]?.restartCount ?? 0
-  const [before, shell] = [await count(), await observer.shell(survivor)]
+  const before = await count()
+  const shell = await observer.shell(survivor)
   await (random.int(2) === 0 ? shell.crash() : shell.remove('/scratch/alive'))
   const hasRestarted = async () => differs(await count(), before + 1) ?? differsInReadiness(observer, true)
   await observer.eventually(oracle, `${survivor} to restart once`, hasRestarted, restartWithinMs)

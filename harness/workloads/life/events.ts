@@ -2,6 +2,7 @@
 import fc from 'fast-check'
 import { singleFaults } from '../../../lib/faults/arbitraries.ts'
 import type { Fault, FaultKind } from '../../../lib/faults/fault.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { probeEveryMs } from '../../../store/startup/peer-probes.ts'
 import { podTarget } from './pod-claims.ts'
 
@@ -121,7 +122,9 @@ export function isImpairment(event: Fault): boolean {
 }
 
 export function roundsOf(events: readonly Fault[]): readonly (readonly Fault[])[] {
-  const starts = events.flatMap(({ when }, at) => (when === 'previous-fault' && at > 0 ? [] : at))
+  const starts = events
+    .map(({ when }, at) => (when === 'previous-fault' && at > 0 ? undefined : at))
+    .filter(isDefined)
   return starts.map((start, at) => events.slice(start, starts[at + 1]))
 }
 

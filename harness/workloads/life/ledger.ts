@@ -57,7 +57,8 @@ export class Ledger {
   async write(store?: StoreClient): Promise<boolean> {
     const { withStore } = this.#observer.site
     if (withStore && !store) return withStore((opened) => this.write(opened))
-    const [name, follows] = [`stored-${this.#attempts++}`, this.#writes.length]
+    const name = `stored-${this.#attempts++}`
+    const follows = this.#writes.length
     const send = async (): Promise<number> => {
       const put = { type: 'put', key: Buffer.from(prefix + name), value: new Uint8Array() } as const
       if (store) return (await store.txn({ compare: [], success: [put], failure: [] })).revision
@@ -128,7 +129,8 @@ export class Ledger {
     const observer = this.#observer
     const { platform, root } = observer.machine
     await observer.eventually(oracle, 'the data', async () => {
-      const [{ metadata }, shell] = [await observer.pod(survivor), await observer.shell(survivor)]
+      const { metadata } = await observer.pod(survivor)
+      const shell = await observer.shell(survivor)
       // An emptyDir ends with its pod, as after an eviction, so a new pod gets the file again.
       if (this.#scratchOf !== metadata.uid) await shell.write('/scratch/kept', 'kept')
       this.#scratchOf = metadata.uid
@@ -165,7 +167,8 @@ export class Ledger {
 
   /** No revision repeats. Among `ordered`, a write that starts after another has ended gets a higher one. */
   #checkRevisions(ordered: ReadonlySet<Write>): void {
-    const [seen, highest] = [new Set<number>(), [0]]
+    const seen = new Set<number>()
+    const highest = [0]
     for (const write of this.#writes) {
       const { revision, follows } = write
       highest.push(

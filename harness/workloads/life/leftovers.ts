@@ -9,6 +9,7 @@ import type { Pod } from '../../../lib/api/persisted.ts'
 import { readContainer } from '../../../kubelet/index.ts'
 import { readState } from '../../../kubelet/state/state-files.ts'
 import { FilesError } from '../../../lib/platform/files.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Observer } from './observer.ts'
 
 const uidPattern = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/
@@ -42,7 +43,9 @@ export function runningContainers(observer: Observer): readonly string[] {
 /** The first process of each container of a pod. It needs no API, because the pod's logs show its uid. */
 export function containerPids(observer: Observer, pod: string): readonly number[] {
   const { platform, root } = observer.machine
-  const uids = pathsIn(observer, '/var/log/pods').flatMap((path) => path.split(`_${pod}_`)[1] ?? [])
+  const uids = pathsIn(observer, '/var/log/pods')
+    .map((path) => path.split(`_${pod}_`)[1])
+    .filter(isDefined)
   return cgroupsOf(observer)
     .filter((path) => /\/[0-9a-f]{64}$/.test(path) && uids.some((uid) => path.includes(uid)))
     .flatMap((path) => {

@@ -44,7 +44,8 @@ export async function injectInto(
     case 'down-and-up':
       return down(machine)
     case 'upgrade':
-      return void (await machine.skedia('upgrade'))
+      await machine.skedia('upgrade')
+      return undefined
     case 'rotate':
       return rotate(observer, fault)
     case 'clock-step':
@@ -89,7 +90,8 @@ async function breakNodeDisk(observer: Observer, name: string): Promise<Undo> {
 }
 
 async function move({ machine }: Observer, keepsOld: boolean): Promise<void> {
-  const [from, to] = [machine.dir, machine.dir.replace(/\d*$/, (number) => `${Number(number) + 1}`)]
+  const from = machine.dir
+  const to = machine.dir.replace(/\d*$/, (number) => `${Number(number) + 1}`)
   await (await machine.copy(from))(to)
   if (!keepsOld) await machine.remove(from)
   machine.dir = to
@@ -126,7 +128,9 @@ async function revertNode(observer: Observer, name: string, reboot: () => Promis
   await observer.eventually(
     'no difference',
     `${survivor} to run`,
-    async () => void (await (await observer.shell(survivor)).read('/keys/value')),
+    async () => {
+      await (await observer.shell(survivor)).read('/keys/value')
+    },
     360_000,
   )
   await observer.sleep(3000)
@@ -145,7 +149,7 @@ async function fillStore(observer: Observer): Promise<Undo> {
     stringData,
   } as const
   // Go on until four refusals in a row. The first ones do not last, as they make the apiservers compact.
-  for (let [count, refusals] = [0, 0]; refusals < 4; count += 1) {
+  for (let count = 0, refusals = 0; refusals < 4; count += 1) {
     if (count > 400) throw new LifeViolation('nothing lost', 'the quota refuses nothing')
     const refusal = await observer
       .all(secrets)
@@ -165,7 +169,8 @@ async function breakAdmission(
   observer: Observer,
   { by, of }: FaultEffect<'broken-admission'>,
 ): Promise<void> {
-  const [apiVersion, metadata] = ['admissionregistration.k8s.io/v1', { name: 'broken' }] as const
+  const apiVersion = 'admissionregistration.k8s.io/v1'
+  const metadata = { name: 'broken' }
   const matched =
     of === 'pods' ? { apiGroups: [''], resources: ['pods'] } : { apiGroups: ['*'], resources: ['*/*'] }
   const rules = [{ ...matched, apiVersions: ['*'], operations: ['CREATE', 'UPDATE'] }]

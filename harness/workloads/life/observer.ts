@@ -125,6 +125,7 @@ export class Observer<M extends Machine = Machine> {
 
 /** Describes a difference as a problem for `eventually`. Undefined if the values are equal. */
 export function differs(found: unknown, wanted: unknown): string | undefined {
-  const [one, other] = [found, wanted].map((value) => JSON.stringify(value)?.slice(0, 100_000))
+  const one = JSON.stringify(found)?.slice(0, 100_000)
+  const other = JSON.stringify(wanted)?.slice(0, 100_000)
   return one === other ? undefined : `found ${one?.slice(0, 300)} instead of ${other?.slice(0, 300)}`
 }

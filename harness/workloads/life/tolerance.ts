@@ -66,7 +66,8 @@ async function checkWork(observer: Observer, nodes: readonly string[]): Promise<
 function runningOf({ site }: Observer): readonly string[] {
   return site.machines
     .flatMap((one) => one.processes())
-    .flatMap(({ name, isPaused }) => (isPaused ? [] : name))
+    .filter(({ isPaused }) => !isPaused)
+    .map(({ name }) => name)
 }
 
 /** All subsets of this size, or none for a size of 0. */

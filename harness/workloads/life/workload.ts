@@ -193,9 +193,8 @@ export async function writeArchive(machine: Machine, round: number): Promise<str
 /** Puts `pulled:<round>` into the machine's registry. */
 export async function pushImage(machine: Machine, round: number): Promise<void> {
   const { files } = machine.platform
-  const [layout, repository] = ['layout', 'v2/pulled'].map(
-    (name) => `${machine.root}${registryDirectory}/${name}`,
-  )
+  const layout = `${machine.root}${registryDirectory}/layout`
+  const repository = `${machine.root}${registryDirectory}/v2/pulled`
   await writeLayout(machine.platform, `${layout}`, [imageOf(machine, 'pulled', round)])
   const index: { manifests: readonly { digest: string }[] } = JSON.parse(
     files.readText(`${layout}/index.json`),

@@ -10,6 +10,7 @@ import { ModelApi } from '../../../lib/client/model/model-api.ts'
 import { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { modelBackend } from '../../sim/layers/controllers/model-client.ts'
 import { noRequestFaults, RequestFaults } from '../../sim/faults/request-faults.ts'
 import { ModelLink } from '../../sim/run/model-link.ts'
@@ -91,7 +92,7 @@ const actions = modelWorkloads
       return Array.from({ length }, (_, at) => {
         const values = Object.entries(parameters).map(([name, all]) => [name, all[at % all.length]])
         const plain = { user: 0, workload, verb, values: Object.fromEntries(values) }
-        const variants = groups.flatMap((names) => names[at % names.length] ?? [])
+        const variants = groups.map((names) => names[at % names.length]).filter(isDefined)
         return variants.length > 0 ? [plain, { ...plain, variants }] : [plain]
       }).flat()
     }),
@@ -166,7 +167,7 @@ t.test('every field of a spec is generated in a valid object, or excluded for a 
   const { writes, refusals, violations } = await play()
   t.same([...violations, ...refusals], [])
   t.same([...new Set(writes.map(({ kind }) => kind.kind))].sort(), kinds)
-  const unset = [...fieldsOf(writes)].flatMap(([key, isSet]) => (isSet ? [] : key))
+  const unset = [...fieldsOf(writes)].filter(([, isSet]) => !isSet).map(([key]) => key)
   const exclusions = Object.values(excluded)
     .flatMap((types) => Object.entries(types))
     .flatMap(([type, names]) => names.split(/\s+/).map((name) => `${type}.${name}`))

@@ -4,6 +4,7 @@
  */
 import type { KubeObject } from '../../../lib/api/kind.ts'
 import type { JsonObject } from '../../../lib/api/meta/json.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { pick, type Random } from '../../../lib/platform/random.ts'
 import { edited } from '../field-paths.ts'
 
@@ -26,11 +27,13 @@ export type VariantTable = Readonly<Record<string, readonly VariantGroup[]>>
 export function variantSampler(random: Random): (groups: readonly VariantGroup[]) => readonly string[] {
   const chosen = new Map<VariantGroup, readonly string[]>()
   return (groups) =>
-    groups.flatMap((group) => {
-      const names = chosen.get(group) ?? [0, 1].map(() => pick(random, Object.keys(group)))
-      chosen.set(group, names)
-      return names[random.int(names.length + 1)] ?? []
-    })
+    groups
+      .map((group) => {
+        const names = chosen.get(group) ?? [0, 1].map(() => pick(random, Object.keys(group)))
+        chosen.set(group, names)
+        return names[random.int(names.length + 1)]
+      })
+      .filter(isDefined)
 }
 
 export function withVariants(object: KubeObject, variants: readonly Variant[]): KubeObject {

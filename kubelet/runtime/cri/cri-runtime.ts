@@ -259,7 +259,11 @@ export class CriRuntime implements RemoteRuntime {
 
   subscribe(onChange: (podUid: string | undefined) => void): { close(): void } {
     this.#listeners.add(onChange)
-    return { close: () => void this.#listeners.delete(onChange) }
+    return {
+      close: () => {
+        this.#listeners.delete(onChange)
+      },
+    }
   }
 
   async close(): Promise<void> {

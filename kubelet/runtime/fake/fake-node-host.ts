@@ -241,7 +241,9 @@ function createFakeVolumes(): VolumeHost {
     mountImage: async (podUid, volume) => path(podUid, volume),
     mountedImages: () => [],
     writePodFile: async (podUid, name) => path(podUid, name),
-    removePod: async (podUid) => void pods.delete(podUid),
+    removePod: async (podUid) => {
+      pods.delete(podUid)
+    },
     listPods: async () => [...pods],
   }
 }
@@ -262,8 +264,12 @@ function createMemoryCheckpoints(): PodCheckpoints {
   return {
     list: async () => [...pods.keys()],
     load: async () => [...pods.values()],
-    save: async (pod) => void pods.set(pod.metadata.uid, pod),
-    markEvicted: async (podUid) => void evicted.add(podUid),
+    save: async (pod) => {
+      pods.set(pod.metadata.uid, pod)
+    },
+    markEvicted: async (podUid) => {
+      evicted.add(podUid)
+    },
     isEvicted: (podUid) => evicted.has(podUid),
     remove: async (podUid) => {
       for (const records of [pods, evicted]) records.delete(podUid)

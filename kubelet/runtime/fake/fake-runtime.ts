@@ -211,7 +211,11 @@ export class FakeRuntime implements OciRuntime {
 
   subscribe(onChange: (podUid: string | undefined) => void): { close(): void } {
     this.#listeners.add(onChange)
-    return { close: () => void this.#listeners.delete(onChange) }
+    return {
+      close: () => {
+        this.#listeners.delete(onChange)
+      },
+    }
   }
 
   async close(): Promise<void> {

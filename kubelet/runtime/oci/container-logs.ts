@@ -15,6 +15,7 @@
 import type { Files } from '../../../lib/platform/files.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import type { Log } from '../../../lib/platform/log.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { isPodUid } from '../../state/ids.ts'
 import { type OpenLog, openLogFiles } from '../log-files.ts'
 import type { ContainerOwner } from '../oci-runtime.ts'
@@ -129,7 +130,10 @@ export class ContainerLogs {
 
   listPods(): readonly string[] {
     const links = this.#linksIn(this.#published && `${this.#published}/pods`, `${this.#directory}/`)
-    return [...this.#podDirectories(), ...links].flatMap((name) => podUidIn(name) ?? []).filter(isPodUid)
+    return [...this.#podDirectories(), ...links]
+      .map((name) => podUidIn(name))
+      .filter(isDefined)
+      .filter(isPodUid)
   }
 
   /** Also removes the links of containers whose records are lost. */

@@ -148,7 +148,11 @@ export class ContainerTracker {
 
   subscribe(onExit: (podUid: string) => void): { close(): void } {
     this.#listeners.add(onExit)
-    return { close: () => void this.#listeners.delete(onExit) }
+    return {
+      close: () => {
+        this.#listeners.delete(onExit)
+      },
+    }
   }
 
   /** Processes the container's exit if it has exited. Does not wait for a running container. */
@@ -274,7 +278,9 @@ export class ContainerTracker {
     const inFlight =
       this.#exitsInFlight.get(id) ??
       release()
-        .then(() => void this.#unreleased.delete(id))
+        .then(() => {
+          this.#unreleased.delete(id)
+        })
         .catch((error: unknown) =>
           log.warn('failed to clean up after a container; retrying', { id, error: messageOf(error) }),
         )

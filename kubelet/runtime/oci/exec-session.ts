@@ -34,7 +34,9 @@ export function openExecSession(options: ExecCommand): ExecSession {
         if (child.stdin === null || child.stdin.destroyed) resolve()
         else child.stdin.write(bytes, () => resolve())
       }),
-    endInput: () => void child.stdin?.end(),
+    endInput: () => {
+      child.stdin?.end()
+    },
     resize: ({ width, height }) => {
       if (sizes instanceof Writable) sizes.write(Buffer.from(Uint16Array.of(height, width, 0, 0).buffer))
     },

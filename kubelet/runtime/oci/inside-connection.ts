@@ -45,7 +45,9 @@ export async function connectInside(networkPath: string, port: number): Promise<
         if (stdin.destroyed) resolve()
         else stdin.write(bytes, () => resolve())
       }),
-    end: () => void stdin.end(),
+    end: () => {
+      stdin.end()
+    },
     cancel,
   }
 }

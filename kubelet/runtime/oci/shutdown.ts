@@ -8,6 +8,7 @@ import { constants } from 'node:os'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
 import type { Files } from '../../../lib/platform/files.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { signalText } from '../../containers/container-kill.ts'
 import { allContainersOf, initContainersOf } from '../../pods/pod-model.ts'
@@ -39,7 +40,10 @@ export async function stopContainersGracefully(
 async function stopPodsOf(platform: ShutdownPlatform, rootDir: string, isCritical: boolean): Promise<void> {
   const { clock, files } = platform
   const directory = `${rootDir}/containers`
-  const all = files.list(directory).flatMap((id) => readContainer(files, `${directory}/${id}`) ?? [])
+  const all = files
+    .list(directory)
+    .map((id) => readContainer(files, `${directory}/${id}`))
+    .filter(isDefined)
   const stopPod = async (uid: string): Promise<void> => {
     const pod = readState<Pod>(files, `${rootDir}/checkpoints/${uid}.json`)
     if (pod === undefined || (pod.spec?.priority ?? 0) >= criticalPriority !== isCritical) return

@@ -8,7 +8,8 @@ import { policyBindingColumns, setPolicyBindingDefaults, validatePolicyBinding }
 const actions = ['Audit', 'Deny', 'Warn']
 
 function validate({ spec = {} }: ValidatingAdmissionPolicyBinding): Problems {
-  const [field, chosen = []] = ['spec.validationActions', spec.validationActions]
+  const field = 'spec.validationActions'
+  const chosen = spec.validationActions ?? []
   const text =
     'must not contain both Deny and Warn (repeating the same validation failure information in the API response and headers serves no purpose)'
   return collect(

@@ -6,6 +6,7 @@
  *
  * Source: apiextensions-apiserver pkg/registry/customresource/{strategy,status_strategy,validator}.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import type { Features } from '../features.ts'
 import type { CostListener, KubeObject } from '../kind.ts'
 import type { FieldError, FieldErrorType } from '../meta/field-error.ts'
@@ -102,15 +103,17 @@ function scaleProblems(
   paths: readonly ('specReplicasPath' | 'statusReplicasPath')[],
 ): readonly FieldError[] {
   if (scale === undefined) return []
-  return paths.flatMap((name) => {
-    const path = scale[name]
-    const value = valueAt(object, path.replace(/^\./, '').split('.'))
-    if (value === undefined) return []
-    if (!isInteger(value))
-      return [invalidValue(path, value, `${path} accessor error: ${JSON.stringify(value)} is not an int64`)]
-    if (value < 0) return [invalidValue(path, value, 'should be a non-negative integer')]
-    if (value > replicasMax)
-      return [invalidValue(path, value, `should be less than or equal to ${replicasMax}`)]
-    return []
-  })
+  return paths
+    .map((name) => {
+      const path = scale[name]
+      const value = valueAt(object, path.replace(/^\./, '').split('.'))
+      if (value === undefined) return undefined
+      if (!isInteger(value))
+        return invalidValue(path, value, `${path} accessor error: ${JSON.stringify(value)} is not an int64`)
+      if (value < 0) return invalidValue(path, value, 'should be a non-negative integer')
+      if (value > replicasMax)
+        return invalidValue(path, value, `should be less than or equal to ${replicasMax}`)
+      return undefined
+    })
+    .filter(isDefined)
 }

@@ -6,6 +6,7 @@
  *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import { validateReviewVersions, validateWebhookClient } from '../admissionregistration/client-validation.ts'
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { isConditionTrue } from '../meta/conditions.ts'
@@ -60,7 +61,8 @@ export function partPath(
 export function definitionProblems(definition: CustomResourceDefinition): Problems {
   const { metadata, spec, status } = definition
   if (spec === undefined) return [required('spec')]
-  const [names, group] = [spec.names, spec.group ?? '']
+  const names = spec.names
+  const group = spec.group ?? ''
   const text =
     'cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead'
   return collect(
@@ -257,11 +259,13 @@ function storedVersionProblems(
   { versions = [] }: Partial<CustomResourceDefinitionSpec>,
   stored: readonly string[] = [],
 ): Problems {
-  return stored.flatMap((name, index) => {
-    if (versions.some((version) => version.name === name)) return []
-    const text = `missing from spec.versions; ${name} was previously a storage version, and must remain in spec.versions until a storage migration ensures no data remains persisted in ${name} and removes ${name} from status.storedVersions`
-    return [invalidValue(`status.storedVersions[${index}]`, name, text)]
-  })
+  return stored
+    .map((name, index) => {
+      if (versions.some((version) => version.name === name)) return undefined
+      const text = `missing from spec.versions; ${name} was previously a storage version, and must remain in spec.versions until a storage migration ensures no data remains persisted in ${name} and removes ${name} from status.storedVersions`
+      return invalidValue(`status.storedVersions[${index}]`, name, text)
+    })
+    .filter(isDefined)
 }
 
 /** Fields that stored objects depend on are immutable. */

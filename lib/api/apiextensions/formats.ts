@@ -34,7 +34,8 @@ function isHostname(text: string): boolean {
 function isEmail(text: string): boolean {
   const address = /^[^<>]*<([^<>]+)>\s*$/.exec(text)?.[1] ?? text.trim()
   const at = address.lastIndexOf('@')
-  const [local, host] = [address.slice(0, at), address.slice(at + 1)]
+  const local = address.slice(0, at)
+  const host = address.slice(at + 1)
   const isLocal = atom.test(local) || /^"([^"\\]|\\.)*"$/.test(local)
   return at > 0 && isLocal && (atom.test(host) || /^\[[^\]]+\]$/.test(host))
 }

@@ -15,7 +15,8 @@ export function listTypeProblems(schema: Schema, path: string): Problems {
   const { type, [listType]: list, [mapType]: map, [mapKeys]: keys = [] } = schema
   if (list === undefined && map === undefined && keys.length === 0) return []
   const expect = (name: string, found: string | undefined, wanted: string, when: string) => {
-    const [at, text] = [`${path}.${name}`, `must be ${wanted} if ${when}`]
+    const at = `${path}.${name}`
+    const text = `must be ${wanted} if ${when}`
     return found !== wanted && (found === undefined ? required(at, text) : invalidValue(at, found, text))
   }
   return collect(

@@ -3,6 +3,7 @@
  *
  * Source: apiextensions-apiserver pkg/apiserver/schema/listtype/validation.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { duplicate, invalidValue } from '../meta/field-error.ts'
 import { canonicalJson, isArray, isObject } from '../meta/json.ts'
@@ -40,7 +41,11 @@ function ownProblems(list: readonly unknown[], schema: Schema, path: string): re
   return repeated(
     list.map((item) =>
       Object.fromEntries(
-        names.flatMap((name) => (isObject(item) && Object.hasOwn(item, name) ? [[name, item[name]]] : [])),
+        names
+          .map((name) =>
+            isObject(item) && Object.hasOwn(item, name) ? ([name, item[name]] as const) : undefined,
+          )
+          .filter(isDefined),
       ),
     ),
     path,
@@ -50,10 +55,12 @@ function ownProblems(list: readonly unknown[], schema: Schema, path: string): re
 /** Reports the second occurrence of each duplicated value. */
 function repeated(values: readonly unknown[], path: string): readonly FieldError[] {
   const times = new Map<string, number>()
-  return values.flatMap((value, index) => {
-    const text = canonicalJson(value)
-    const count = (times.get(text) ?? 0) + 1
-    times.set(text, count)
-    return count === 2 ? [duplicate(`${path}[${index}]`, value)] : []
-  })
+  return values
+    .map((value, index) => {
+      const text = canonicalJson(value)
+      const count = (times.get(text) ?? 0) + 1
+      times.set(text, count)
+      return count === 2 ? duplicate(`${path}[${index}]`, value) : undefined
+    })
+    .filter(isDefined)
 }

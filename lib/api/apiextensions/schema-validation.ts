@@ -9,6 +9,7 @@
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go,
  * pkg/apiserver/schema/{validation,complete}.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import type { Features } from '../features.ts'
 import { CelError } from '../cel/errors.ts'
 import { compilePattern } from '../cel/library/regex.ts'
@@ -227,12 +228,14 @@ function intOrStringProblems(schema: Schema, path: string): Problems {
 function metaProblems(schema: Schema, { path, level }: SchemaLocation, isEmbedded: boolean): Problems {
   if (level !== 'root' && !isEmbedded) return []
   const wanted = { kind: 'string', apiVersion: 'string', metadata: 'object' }
-  const problems = Object.entries(wanted).flatMap(([name, type]) => {
-    const own = ownProperty(schema, name)
-    return own === undefined || own.type === type
-      ? []
-      : [invalidValue(`${path}.properties[${name}].type`, own.type ?? '', `must be ${type}`)]
-  })
+  const problems = Object.entries(wanted)
+    .map(([name, type]) => {
+      const own = ownProperty(schema, name)
+      return own === undefined || own.type === type
+        ? undefined
+        : invalidValue(`${path}.properties[${name}].type`, own.type ?? '', `must be ${type}`)
+    })
+    .filter(isDefined)
   const metadata = ownProperty(schema, 'metadata')
   if (level !== 'root' || metadata === undefined) return problems
   const { type: _type, properties = {}, default: _default, ...rest } = metadata

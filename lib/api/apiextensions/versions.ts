@@ -14,7 +14,8 @@ function weightsOf(version: string): readonly number[] | undefined {
 
 /** Negative if `a` has the higher priority. */
 export function compareVersions(a: string, b: string): number {
-  const [ofA, ofB] = [weightsOf(a), weightsOf(b)]
+  const ofA = weightsOf(a)
+  const ofB = weightsOf(b)
   if (ofA === undefined || ofB === undefined) {
     if (ofA !== ofB) return ofA === undefined ? 1 : -1
     return a === b ? 0 : a < b ? -1 : 1

@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/authorization/validation/validation.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import { collect, type Problems } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
@@ -33,17 +34,17 @@ export function validateSelfReview({ metadata, spec }: Review): Problems {
     )
       .filter(({ field }) => !field.endsWith('.operator'))
       .map((problem) => ({ ...problem, field: problem.field.replace('matchExpressions', 'requirements') })),
-    (['fieldSelector', 'labelSelector'] as const).flatMap((name) => {
-      const selector = resource?.[name]
-      return selector && !selector.rawSelector === !selector.requirements
-        ? [
-            required(
+    (['fieldSelector', 'labelSelector'] as const)
+      .map((name) => {
+        const selector = resource?.[name]
+        return selector && !selector.rawSelector === !selector.requirements
+          ? required(
               `${at}.${name}.requirements`,
               'exactly one of requirements and rawSelector must be specified',
-            ),
-          ]
-        : []
-    }),
+            )
+          : undefined
+      })
+      .filter(isDefined),
   )
 }
 

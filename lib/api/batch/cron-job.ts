@@ -63,7 +63,8 @@ function zoneProblems(zone: string): readonly string[] {
 
 function validate({ spec, metadata: { name = '' } }: CronJob, features: Features): Problems {
   if (spec === undefined) return [required('spec.schedule')]
-  const [at, jobSpec] = ['spec.jobTemplate.spec', spec.jobTemplate?.spec]
+  const at = 'spec.jobTemplate.spec'
+  const jobSpec = spec.jobTemplate?.spec
   return collect(
     requireText('spec.schedule', spec.schedule, scheduleProblems),
     checkText('spec.timeZone', spec.timeZone, zoneProblems),

@@ -6,6 +6,7 @@
  * Source: github.com/robfig/cron/v3 (ParseStandard).
  */
 
+import { isDefined } from '../../platform/narrowing.ts'
 import { parseDuration } from '../meta/time.ts'
 
 /** Thrown for an invalid schedule. */
@@ -141,10 +142,12 @@ export function nextCronTime(
     const startMs = day * dayMs
     // A day with a DST transition has two UTC offsets.
     const offsets = new Set([startMs - dayMs, startMs + 2 * dayMs].map(offsetAt))
-    const times = [...offsets].flatMap((offsetMs) => {
-      const first = firstTimeOf(schedule, { startMs, offsetMs, afterMs, offsetAt })
-      return first === undefined ? [] : [first]
-    })
+    const times = [...offsets]
+      .map((offsetMs) => {
+        const first = firstTimeOf(schedule, { startMs, offsetMs, afterMs, offsetAt })
+        return first === undefined ? undefined : first
+      })
+      .filter(isDefined)
     if (times.length > 0) return Math.min(...times)
   }
   return undefined

@@ -138,9 +138,8 @@ function indexProblems(
         'cannot set non-null failedIndexes when backoffLimitPerIndex is null',
       ),
     ]
-  const [completed, failed] = [completedIndexes, failedIndexes ?? ''].map((text) =>
-    parseIndexRanges(text, completions),
-  )
+  const completed = parseIndexRanges(completedIndexes, completions)
+  const failed = parseIndexRanges(failedIndexes ?? '', completions)
   const form = 'must be ascending indexes or ranges below completions'
   if (!completed) return [invalidValue('status.completedIndexes', completedIndexes, form)]
   if (!failed) return [invalidValue('status.failedIndexes', failedIndexes, form)]

@@ -85,7 +85,8 @@ function validate(job: Job, features: Features): readonly FieldError[] {
 }
 
 function validateUpdate(next: Job, previous: Job, { gates }: Features): readonly FieldError[] {
-  const [after, before] = [next.spec, previous.spec]
+  const after = next.spec
+  const before = previous.spec
   const { startTime, conditions, active } = previous.status ?? {}
   const isUnstarted = before?.suspend === true && startTime === undefined
   const isIdle =

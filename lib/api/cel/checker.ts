@@ -148,7 +148,8 @@ class Checker {
       case 'unary':
         return this.#unary(expression, expression.operator, this.check(expression.operand, scope))
       case 'binary': {
-        const [left, right] = [this.check(expression.left, scope), this.check(expression.right, scope)]
+        const left = this.check(expression.left, scope)
+        const right = this.check(expression.right, scope)
         const type = binaryType(expression.operator, closed(left), closed(right))
         const name = expression.operator === 'in' ? '@in' : `_${expression.operator}_`
         return type ?? this.#noOverload(expression, name, [left, right])
@@ -294,7 +295,8 @@ class Checker {
       const wanted = type.fields.get(field.name)?.type ?? type.otherFields
       if (wanted === undefined) this.#fail(field.value, `undefined field '${field.name}'`)
       else if (!types.isAssignable(wanted, found, new Map())) {
-        const [expected, actual] = [wanted, found].map(types.typeName)
+        const expected = types.typeName(wanted)
+        const actual = types.typeName(found)
         const text = `expected type of field '${field.name}' is '${expected}' but provided type is '${actual}'`
         this.#fail(field.value, text)
       }
@@ -309,7 +311,8 @@ class Checker {
       const type = this.#item(item, scope)
       const next = common === undefined ? type : types.unify(common, type)
       if (next === undefined) {
-        const [expected, found] = [common ?? dyn, type].map(types.typeName)
+        const expected = types.typeName(common ?? dyn)
+        const found = types.typeName(type)
         return this.#fail(item.value, `expected type '${expected}' but found '${found}'`)
       }
       common = next

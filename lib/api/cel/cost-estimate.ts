@@ -70,7 +70,8 @@ class Estimator {
       case 'logical':
         return { cost: this.of(expression.left).cost + this.of(expression.right).cost, extent: scalar }
       case 'conditional': {
-        const [a, b] = [this.of(expression.whenTrue), this.of(expression.whenFalse)]
+        const a = this.of(expression.whenTrue)
+        const b = this.of(expression.whenFalse)
         return {
           cost: this.of(expression.condition).cost + Math.max(a.cost, b.cost),
           extent: larger(a.extent, b.extent),

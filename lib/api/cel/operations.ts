@@ -65,7 +65,8 @@ function asComparable(
   a: CelValue,
   b: CelValue,
 ): readonly [number, number] | readonly [bigint, bigint] | undefined {
-  const [left, right] = [numberOf(a), numberOf(b)]
+  const left = numberOf(a)
+  const right = numberOf(b)
   if (left === undefined || right === undefined) return undefined
   return typeof left === 'bigint' && typeof right === 'bigint' ? [left, right] : [Number(left), Number(right)]
 }
@@ -97,7 +98,8 @@ function sameList(a: CelList, b: CelList): boolean {
   if (a.size !== b.size) return false
   if (a.type?.listType !== undefined) return sameUnordered(a, b)
   for (let i = 0; i < a.size; i += 1) {
-    const [left, right] = [a.at(i), b.at(i)]
+    const left = a.at(i)
+    const right = b.at(i)
     if (left === undefined || right === undefined || !isEqual(left, right)) return false
   }
   return true
@@ -108,7 +110,8 @@ function sameMap(a: CelMap, b: CelMap): boolean {
   return a.keys().every((key) => {
     const name = mapKeyOf(key)
     if (name === undefined) return false
-    const [left, right] = [a.get(name), b.get(name)]
+    const left = a.get(name)
+    const right = b.get(name)
     return left !== undefined && right !== undefined && isEqual(left, right)
   })
 }

@@ -124,10 +124,8 @@ class Parser {
       const middle = rest.length >> 1
       const link = rest[middle]
       if (link === undefined) return head
-      const [left, right] = [
-        balanced(head, rest.slice(0, middle)),
-        balanced(link.operand, rest.slice(middle + 1)),
-      ]
+      const left = balanced(head, rest.slice(0, middle))
+      const right = balanced(link.operand, rest.slice(middle + 1))
       return { node: 'logical', operator, left, right, position: link.position }
     }
     return balanced(first, links)

@@ -4,6 +4,7 @@
  *
  * Source: k8s.io/apiserver pkg/cel/environment/base.go; cel-go cel/validator.go, ext/lists.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import { CelError, type Issue } from './errors.ts'
 import type { Expression } from './expression.ts'
 import { type CelType, dyn, typeName } from './types.ts'
@@ -58,14 +59,16 @@ export function portabilityIssues(
   dialect: Dialect,
   evaluate: (constant: Expression) => unknown,
 ): readonly Issue[] {
-  return [...types.keys()].flatMap((part) => {
-    const message =
-      nameProblem(part, dialect) ??
-      overloadProblem(part, types) ??
-      callProblem(part, evaluate) ??
-      literalProblem(part, types)
-    return message === undefined ? [] : [{ message, position: part.position }]
-  })
+  return [...types.keys()]
+    .map((part) => {
+      const message =
+        nameProblem(part, dialect) ??
+        overloadProblem(part, types) ??
+        callProblem(part, evaluate) ??
+        literalProblem(part, types)
+      return message === undefined ? undefined : { message, position: part.position }
+    })
+    .filter(isDefined)
 }
 
 function nameProblem(part: Expression, { minor, extensions = [] }: Dialect): string | undefined {

@@ -15,6 +15,7 @@ import {
   derTags,
   objectIdText,
 } from '../../platform/encoding/der.ts'
+import { isDefined } from '../../platform/narrowing.ts'
 import { pemBlocks, pemOf } from './pem.ts'
 
 export interface CertificateRequest {
@@ -62,10 +63,12 @@ export function parseCertificateRequest(base64: string): CertificateRequest {
   const [, subject, publicKey, attributes] = derInside(info, derTags.sequence)
   const names = derInside(subject, derTags.sequence).flatMap((set) => derInside(set, derTags.set))
   const subjectTexts = (id: string) =>
-    names.flatMap((name) => {
-      const [type, value] = derInside(name, derTags.sequence)
-      return objectIdText(type) === id ? [textOf(value)] : []
-    })
+    names
+      .map((name) => {
+        const [type, value] = derInside(name, derTags.sequence)
+        return objectIdText(type) === id ? textOf(value) : undefined
+      })
+      .filter(isDefined)
   derContents(publicKey, derTags.sequence)
   return {
     commonName: subjectTexts(commonNameId).at(-1) ?? '',

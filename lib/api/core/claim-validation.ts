@@ -24,7 +24,8 @@ export function classNameProblems(name: string | undefined, field: string): Prob
 export function validateClaimSpec(spec: PersistentVolumeClaimSpec | undefined, field: string): Problems {
   if (spec === undefined) return [required(field)]
   const { dataSource, dataSourceRef } = spec
-  const [at, storage] = [`${field}.resources[storage]`, spec.resources?.requests?.['storage']]
+  const at = `${field}.resources[storage]`
+  const storage = spec.resources?.requests?.['storage']
   const isPositive = (tryParseQuantity(storage)?.nano ?? 0n) > 0n
   return collect(
     validateAccessModes(spec.accessModes, `${field}.accessModes`),

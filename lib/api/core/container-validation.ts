@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (validateContainers and below).
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import {
   checkEach,
   checkEnum,
@@ -153,13 +154,15 @@ export function validateContainer(
 export function validateHostPorts(containers: readonly Container[], field: string): Problems {
   const taken = new Set<string>()
   return containers.flatMap((container, index) =>
-    (container.ports ?? []).flatMap((port, portIndex) => {
-      if ((port.hostPort ?? 0) === 0) return []
-      const key = `${port.protocol}/${port.hostIP ?? ''}/${port.hostPort}`
-      if (taken.has(key)) return [duplicate(`${field}[${index}].ports[${portIndex}].hostPort`, key)]
-      taken.add(key)
-      return []
-    }),
+    (container.ports ?? [])
+      .map((port, portIndex) => {
+        if ((port.hostPort ?? 0) === 0) return undefined
+        const key = `${port.protocol}/${port.hostIP ?? ''}/${port.hostPort}`
+        if (taken.has(key)) return duplicate(`${field}[${index}].ports[${portIndex}].hostPort`, key)
+        taken.add(key)
+        return undefined
+      })
+      .filter(isDefined),
   )
 }
 

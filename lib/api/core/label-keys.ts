@@ -2,6 +2,7 @@
  * Writes a new pod's values of `matchLabelKeys` and `mismatchLabelKeys` into the selectors next to them, so
  * that a later change of its labels does not change what it selects (KEP-3633, KEP-3243).
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import type { Features } from '../features.ts'
 import { mapFields } from '../meta/field-pattern.ts'
 import { fieldOf, trusted } from '../meta/json.ts'
@@ -13,10 +14,12 @@ export function withMergedLabelKeys(pod: Pod, { gates }: Features): Pod {
   const merge = (value: unknown): unknown => {
     const term = trusted<Partial<PodAffinityTerm>>(value)
     const requirements = (keys: readonly string[] | undefined, operator: string) =>
-      (keys ?? []).flatMap((key) => {
-        const label = fieldOf(pod.metadata.labels, key)
-        return typeof label === 'string' ? [{ key, operator, values: [label] }] : []
-      })
+      (keys ?? [])
+        .map((key) => {
+          const label = fieldOf(pod.metadata.labels, key)
+          return typeof label === 'string' ? { key, operator, values: [label] } : undefined
+        })
+        .filter(isDefined)
     const added = [
       ...requirements(term.matchLabelKeys, 'In'),
       ...requirements(term.mismatchLabelKeys, 'NotIn'),

@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go (SetDefaults_LimitRangeItem), validation.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import { createdAtColumn, nameColumn } from '../meta/columns.ts'
 import { checkText } from '../meta/field-checks.ts'
 import { duplicate, type FieldError, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
@@ -64,12 +65,15 @@ const orders = [
 ] as const
 
 function boundProblems(name: string, bounds: Bounds, at: string): FieldError[] {
-  const problems = orders.flatMap(([low, high, blamed, shown, lowWords, highWords]) => {
-    const [a, b] = [bounds[low], bounds[high]]
-    if (!a || !b || compareQuantities(a, b) <= 0) return []
-    const message = `${lowWords} ${formatQuantity(a)} is greater than ${highWords} ${formatQuantity(b)}`
-    return [invalidValue(`${at}.${blamed}[${name}]`, formatQuantity(bounds[shown] ?? a), message)]
-  })
+  const problems = orders
+    .map(([low, high, blamed, shown, lowWords, highWords]) => {
+      const a = bounds[low]
+      const b = bounds[high]
+      if (!a || !b || compareQuantities(a, b) <= 0) return undefined
+      const message = `${lowWords} ${formatQuantity(a)} is greater than ${highWords} ${formatQuantity(b)}`
+      return invalidValue(`${at}.${blamed}[${name}]`, formatQuantity(bounds[shown] ?? a), message)
+    })
+    .filter(isDefined)
   const { min, max, maxLimitRequestRatio: ratio, default: limit, defaultRequest: request } = bounds
   const ratioError = (words: string) => {
     const text = ratio ? formatQuantity(ratio) : ''
@@ -80,7 +84,8 @@ function boundProblems(name: string, bounds: Bounds, at: string): FieldError[] {
     ratioError(`greater than max/min = ${(Number(max.nano) / Number(min.nano)).toFixed(6)}`)
   }
   if (limit && request && !isOvercommitAllowed(name) && compareQuantities(limit, request) !== 0) {
-    const [a, b] = [formatQuantity(limit), formatQuantity(request)]
+    const a = formatQuantity(limit)
+    const b = formatQuantity(request)
     const message = `default value ${a} must equal to defaultRequest value ${b} in ${name}`
     problems.push(invalidValue(`${at}.defaultRequest[${name}]`, b, message))
   }

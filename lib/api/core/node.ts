@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateNode*), printers.go (printNode).
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none, unknownText } from '../meta/columns.ts'
@@ -77,10 +78,12 @@ function statusText({ spec, status }: Node): string {
 }
 
 function rolesText({ metadata }: Node): string {
-  const roles = Object.entries(metadata?.labels ?? {}).flatMap(([key, value]) => {
-    if (key.startsWith(rolePrefix) && key.length > rolePrefix.length) return [key.slice(rolePrefix.length)]
-    return key === 'kubernetes.io/role' && value !== '' ? [value] : []
-  })
+  const roles = Object.entries(metadata?.labels ?? {})
+    .map(([key, value]) => {
+      if (key.startsWith(rolePrefix) && key.length > rolePrefix.length) return key.slice(rolePrefix.length)
+      return key === 'kubernetes.io/role' && value !== '' ? value : undefined
+    })
+    .filter(isDefined)
   return [...new Set(roles)].sort().join(',') || none
 }
 

@@ -96,7 +96,8 @@ function validateUpdate(next: PersistentVolumeClaim, previous: PersistentVolumeC
 
 /** A class in the deprecated annotation can move to `storageClassName`, but cannot change. */
 function classProblems(next: PersistentVolumeClaim, previous: PersistentVolumeClaim): Problems {
-  const [after, before] = [next, previous].map(({ metadata }) => metadata.annotations?.[classAnnotation])
+  const after = next.metadata.annotations?.[classAnnotation]
+  const before = previous.metadata.annotations?.[classAnnotation]
   const added = previous.spec?.storageClassName === undefined ? next.spec?.storageClassName : undefined
   return collect(
     immutableProblems(after ?? (before && added), before, `metadata.annotations[${classAnnotation}]`),

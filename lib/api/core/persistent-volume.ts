@@ -66,7 +66,8 @@ function localProblems({ local, nodeAffinity }: PersistentVolumeSpec): Problems 
 function validate({ metadata, spec }: PersistentVolume): Problems {
   if (spec === undefined) return [required('spec')]
   const sources = Object.keys(sourcesOf(spec))
-  const [at, policy = ''] = ['spec.persistentVolumeReclaimPolicy', spec.persistentVolumeReclaimPolicy]
+  const at = 'spec.persistentVolumeReclaimPolicy'
+  const policy = spec.persistentVolumeReclaimPolicy ?? ''
   return collect(
     validateAccessModes(spec.accessModes, 'spec.accessModes'),
     capacityProblems(spec),
@@ -88,7 +89,8 @@ function validate({ metadata, spec }: PersistentVolume): Problems {
 
 function capacityProblems({ capacity }: PersistentVolumeSpec): Problems {
   if (capacity === undefined) return [required('spec.capacity')]
-  const [names, storage] = [Object.keys(capacity), tryParseQuantity(capacity['storage'])]
+  const names = Object.keys(capacity)
+  const storage = tryParseQuantity(capacity['storage'])
   if (storage === undefined || names.length > 1) return [notSupported('spec.capacity', names, ['storage'])]
   if (storage.nano > 0n) return []
   return [invalidValue('spec.capacity[storage]', formatQuantity(storage), 'must be greater than zero')]

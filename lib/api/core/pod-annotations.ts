@@ -4,6 +4,7 @@
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpecificAnnotations),
  * pkg/registry/core/pod/strategy.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import { collect, type Problems } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue } from '../meta/field-error.ts'
 import { deepEqual, withFields } from '../meta/json.ts'
@@ -16,10 +17,12 @@ export const seccompPod = 'seccomp.security.alpha.kubernetes.io/pod'
 export const seccompContainer = 'container.seccomp.security.alpha.kubernetes.io/'
 
 export function podAnnotationProblems(field: string, { metadata, spec }: PodTemplateSpec): Problems {
-  return Object.entries(metadata?.annotations ?? {}).flatMap(([key, value]) => {
-    const problem = spec && problemOf(key, value, spec)
-    return problem ? [invalidValue(`${field}[${key}]`, value, problem)] : []
-  })
+  return Object.entries(metadata?.annotations ?? {})
+    .map(([key, value]) => {
+      const problem = spec && problemOf(key, value, spec)
+      return problem ? invalidValue(`${field}[${key}]`, value, problem) : undefined
+    })
+    .filter(isDefined)
 }
 
 /** A new pod's profile annotations must agree with the fields that replaced them. */
@@ -57,7 +60,8 @@ export function profileMismatchProblems({ metadata: { annotations }, spec }: Pod
 
 /** AppArmor annotations are immutable, like the corresponding fields. */
 export function appArmorChangeProblems(next: Pod, previous: Pod): Problems {
-  const [after = {}, before = {}] = [next.metadata.annotations, previous.metadata.annotations]
+  const after = next.metadata.annotations ?? {}
+  const before = previous.metadata.annotations ?? {}
   return Object.keys({ ...after, ...before })
     .filter((key) => key.startsWith(appArmorPrefix) && after[key] !== before[key])
     .map((key) =>

@@ -1,4 +1,5 @@
 /** Defaults and validates a pod's `spec.resources`, the budget that its containers share (KEP-2837). */
+import { isDefined } from '../../platform/narrowing.ts'
 import { checkEach, collect, type Problems } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, notSupported } from '../meta/field-error.ts'
 import { withFields } from '../meta/json.ts'
@@ -81,8 +82,10 @@ function excesses(
   amounts: Resources,
   bounds: Resources,
 ): readonly { name: string; amount: Quantity; bound: Quantity }[] {
-  return [...amounts].flatMap(([name, amount]) => {
-    const bound = bounds.get(name)
-    return bound && amount.nano > bound.nano ? [{ name, amount, bound }] : []
-  })
+  return [...amounts]
+    .map(([name, amount]) => {
+      const bound = bounds.get(name)
+      return bound && amount.nano > bound.nano ? { name, amount, bound } : undefined
+    })
+    .filter(isDefined)
 }

@@ -5,6 +5,7 @@
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodResize,
  * ValidatePodEphemeralContainersUpdate, validateEphemeralContainers); KEP-1287, KEP-277.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import type { Features } from '../features.ts'
 import { type FieldError, fieldNotFound, forbiddenField, invalidValue } from '../meta/field-error.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'
@@ -56,11 +57,13 @@ interface Change<C> {
 function orderProblems(field: string, { next, previous }: Change<Container>): readonly FieldError[] {
   if (next.length !== previous.length)
     return [forbiddenField(field, 'containers may not be added or removed on resize')]
-  return next.flatMap((container, index) =>
-    container.name === previous[index]?.name
-      ? []
-      : [forbiddenField(`${field}[${index}].name`, 'containers may not be renamed or reordered on resize')],
-  )
+  return next
+    .map((container, index) =>
+      container.name === previous[index]?.name
+        ? undefined
+        : forbiddenField(`${field}[${index}].name`, 'containers may not be renamed or reordered on resize'),
+    )
+    .filter(isDefined)
 }
 
 /** A kubelet that supports resizing reports resources in the container status. */
@@ -144,14 +147,16 @@ export function ephemeralProblems(next: Pod, previous: Pod): readonly FieldError
   const field = 'spec.ephemeralContainers'
   const after = next.spec?.ephemeralContainers ?? []
   const before = previous.spec?.ephemeralContainers ?? []
-  const lost = before.flatMap((container) => {
-    const same = after.find((candidate) => candidate.name === container.name)
-    if (same === undefined)
-      return [forbiddenField(field, `existing ephemeral containers "${container.name}" may not be removed`)]
-    return deepEqual(same, container)
-      ? []
-      : [forbiddenField(field, `existing ephemeral containers "${container.name}" may not be changed`)]
-  })
+  const lost = before
+    .map((container) => {
+      const same = after.find((candidate) => candidate.name === container.name)
+      if (same === undefined)
+        return forbiddenField(field, `existing ephemeral containers "${container.name}" may not be removed`)
+      return deepEqual(same, container)
+        ? undefined
+        : forbiddenField(field, `existing ephemeral containers "${container.name}" may not be changed`)
+    })
+    .filter(isDefined)
   const added = after.flatMap((container, index) =>
     before.some((old) => old.name === container.name)
       ? []

@@ -4,6 +4,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go, including the messages.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import {
   checkEach,
   checkEnum,
@@ -175,16 +176,16 @@ function containerProblems(container: Container | EphemeralContainer, at: string
   const mounts = container.volumeMounts ?? []
   return [
     ...contextProblems(context, `${at}.securityContext`),
-    ...mounts.flatMap(({ mountPropagation }, index) =>
-      mountPropagation === 'Bidirectional' && context.privileged !== true
-        ? [
-            forbiddenField(
+    ...mounts
+      .map(({ mountPropagation }, index) =>
+        mountPropagation === 'Bidirectional' && context.privileged !== true
+          ? forbiddenField(
               `${at}.volumeMounts[${index}].mountPropagation`,
               'Bidirectional mount propagation is available only to privileged containers',
-            ),
-          ]
-        : [],
-    ),
+            )
+          : undefined,
+      )
+      .filter(isDefined),
   ]
 }
 

@@ -107,7 +107,8 @@ function changedFields(a: PodSpec, b: PodSpec): string {
 
 /** The mirror annotation is immutable, because it affects admission and authorization. */
 export function validateMirrorAnnotation(next: Pod, previous: Pod): readonly FieldError[] {
-  const [after, before] = [next, previous].map(({ metadata }) => metadata?.annotations?.[mirrorAnnotation])
+  const after = next.metadata?.annotations?.[mirrorAnnotation]
+  const before = previous.metadata?.annotations?.[mirrorAnnotation]
   if (after === before) return []
   const verb = before === undefined ? 'add' : after === undefined ? 'remove' : 'update'
   return [
@@ -196,10 +197,10 @@ function withNodeAffinityOf(next: PodSpec, previous: PodSpec): Affinity | undefi
 /** Node selection may only be narrowed. Widening it would bypass admission, which checked the original. */
 function nodeSelectionProblems(next: PodSpec, previous: PodSpec): Problems {
   const field = 'spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms'
-  const [after = [], before = []] = [next, previous].map(
-    ({ affinity }) =>
-      affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms,
-  )
+  const termsOf = ({ affinity }: PodSpec): readonly NodeSelectorTerm[] =>
+    affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []
+  const after = termsOf(next)
+  const before = termsOf(previous)
   const isKept = (term: NodeSelectorTerm, index: number): boolean =>
     (['matchExpressions', 'matchFields'] as const).every((list) =>
       (term[list] ?? []).every((old, at) => deepEqual(old, after[index]?.[list]?.[at])),

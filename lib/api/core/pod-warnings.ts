@@ -4,6 +4,7 @@
  *
  * Source: kubernetes pkg/api/pod/warnings.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import type { KubeObject } from '../kind.ts'
 import { asKind } from '../meta/as-kind.ts'
 import { trusted, valueAt } from '../meta/json.ts'
@@ -79,9 +80,11 @@ export function podWarnings({ path, metadata, spec }: PodInObject): readonly str
     ...repeated(spec.imagePullSecrets ?? [], ({ name = '' }) => name).map(
       ([index, name]) => `${at}.imagePullSecrets[${index}].name: duplicate name ${JSON.stringify(name)}`,
     ),
-    ...(spec.imagePullSecrets ?? []).flatMap(({ name }, index) =>
-      name ? [] : [`${at}.imagePullSecrets[${index}].name: invalid empty name ""`],
-    ),
+    ...(spec.imagePullSecrets ?? [])
+      .map(({ name }, index) =>
+        name ? undefined : `${at}.imagePullSecrets[${index}].name: invalid empty name ""`,
+      )
+      .filter(isDefined),
     ...portWarnings(spec, at),
     ...portNameWarnings(spec, at),
     ...fractionWarnings(spec.overhead, `${at}.overhead`),
@@ -116,14 +119,18 @@ function affinityWarnings(affinity: Affinity | undefined, at: string): readonly 
   const preferred = 'preferredDuringSchedulingIgnoredDuringExecution'
   const { nodeAffinity } = affinity ?? {}
   const ofPods = (['podAffinity', 'podAntiAffinity'] as const).flatMap((name) => [
-    ...(affinity?.[name]?.[required] ?? []).flatMap(({ labelSelector }, index) =>
-      labelSelector ? [] : [`${at}.${name}.${required}[${index}].labelSelector: ${nullSelector}`],
-    ),
-    ...(affinity?.[name]?.[preferred] ?? []).flatMap(({ podAffinityTerm }, index) =>
-      podAffinityTerm.labelSelector
-        ? []
-        : [`${at}.${name}.${preferred}[${index}].podAffinityTerm.labelSelector: ${nullSelector}`],
-    ),
+    ...(affinity?.[name]?.[required] ?? [])
+      .map(({ labelSelector }, index) =>
+        labelSelector ? undefined : `${at}.${name}.${required}[${index}].labelSelector: ${nullSelector}`,
+      )
+      .filter(isDefined),
+    ...(affinity?.[name]?.[preferred] ?? [])
+      .map(({ podAffinityTerm }, index) =>
+        podAffinityTerm.labelSelector
+          ? undefined
+          : `${at}.${name}.${preferred}[${index}].podAffinityTerm.labelSelector: ${nullSelector}`,
+      )
+      .filter(isDefined),
   ])
   return [
     ...(nodeAffinity?.[required]?.nodeSelectorTerms ?? []).flatMap((term, index) =>
@@ -168,13 +175,15 @@ function containerWarnings({ resources, env = [] }: Container, at: string): read
     ...fractionWarnings(resources?.limits, `${at}.resources.limits`),
     ...fractionWarnings(resources?.requests, `${at}.resources.requests`),
     // A redefinition hides the earlier value unless it refers to it, as in `PATH=$(PATH):/more`.
-    ...repeated(env, ({ name }) => name).flatMap(([index, name]) =>
-      env[index]?.value?.includes(`$(${name})`) === true && env[index]?.value !== `$(${name})`
-        ? []
-        : [
-            `${at}.env[${index}]: hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`,
-          ],
-    ),
+    ...repeated(env, ({ name }) => name)
+      .filter(
+        ([index, name]) =>
+          !(env[index]?.value?.includes(`$(${name})`) === true && env[index]?.value !== `$(${name})`),
+      )
+      .map(
+        ([index, name]) =>
+          `${at}.env[${index}]: hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`,
+      ),
   ]
 }
 
@@ -184,44 +193,51 @@ function repeated<T>(
   keyOf: (item: T) => string,
 ): readonly (readonly [number, string])[] {
   const seen = new Set<string>()
-  return items.flatMap((item, index) => {
-    const key = keyOf(item)
-    if (seen.has(key)) return [[index, key] as const]
-    seen.add(key)
-    return []
-  })
+  return items
+    .map((item, index) => {
+      const key = keyOf(item)
+      if (seen.has(key)) return [index, key] as const
+      seen.add(key)
+      return undefined
+    })
+    .filter(isDefined)
 }
 
 /** Patches identify ports only by number and protocol. */
 function portWarnings(spec: PodSpec, at: string): readonly string[] {
   const seen = new Map<string, { readonly field: string; readonly host: string }>()
   return containersByField(spec).flatMap(([valueIndex, { ports = [] }]) =>
-    ports.flatMap(({ name = '', containerPort, protocol, hostIP = '', hostPort = 0 }, index) => {
-      const own = { field: `${at}.${valueIndex}.ports[${index}]`, host: `${hostIP}:${hostPort}` }
-      const key = `${containerPort}/${protocol}`
-      const other = seen.get(key)
-      seen.set(key, own)
-      if (hostIP !== '' && hostPort === 0)
-        return [
-          `${own.field}: hostIP set without hostPort: {Name:${name} HostPort:0 ContainerPort:${containerPort} Protocol:${protocol} HostIP:${hostIP}}`,
-        ]
-      if (other?.host === own.host) return [`${own.field}: duplicate port definition with ${other.field}`]
-      return other && (hostPort === 0 || other.host.endsWith(':0'))
-        ? [`${own.field}: overlapping port definition with ${other.field}`]
-        : []
-    }),
+    ports
+      .map(({ name = '', containerPort, protocol, hostIP = '', hostPort = 0 }, index) => {
+        const own = { field: `${at}.${valueIndex}.ports[${index}]`, host: `${hostIP}:${hostPort}` }
+        const key = `${containerPort}/${protocol}`
+        const other = seen.get(key)
+        seen.set(key, own)
+        if (hostIP !== '' && hostPort === 0)
+          return `${own.field}: hostIP set without hostPort: {Name:${name} HostPort:0 ContainerPort:${containerPort} Protocol:${protocol} HostIP:${hostIP}}`
+        if (other?.host === own.host) return `${own.field}: duplicate port definition with ${other.field}`
+        return other && (hostPort === 0 || other.host.endsWith(':0'))
+          ? `${own.field}: overlapping port definition with ${other.field}`
+          : undefined
+      })
+      .filter(isDefined),
   )
 }
 
 function portNameWarnings(spec: PodSpec, at: string): readonly string[] {
   const seen = new Map<string, string>()
   return containersByField(spec).flatMap(([container, { ports = [] }]) =>
-    ports.flatMap(({ name = '' }, index) => {
-      const [field, first] = [`${at}.${container}.ports[${index}]`, seen.get(name)]
-      if (name !== '' && first === undefined) seen.set(name, field)
-      const effect = `services and probes that select ports by name will use ${first}`
-      return first === undefined ? [] : [`${field}: duplicate port name "${name}" with ${first}, ${effect}`]
-    }),
+    ports
+      .map(({ name = '' }, index) => {
+        const field = `${at}.${container}.ports[${index}]`
+        const first = seen.get(name)
+        if (name !== '' && first === undefined) seen.set(name, field)
+        const effect = `services and probes that select ports by name will use ${first}`
+        return first === undefined
+          ? undefined
+          : `${field}: duplicate port name "${name}" with ${first}, ${effect}`
+      })
+      .filter(isDefined),
   )
 }
 

@@ -1,4 +1,5 @@
 /** ResourceQuota (v1): limits total resource usage in a namespace. */
+import { isDefined } from '../../platform/narrowing.ts'
 import type { Features } from '../features.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
@@ -85,25 +86,27 @@ function validate({ spec }: ResourceQuota): Problems {
 }
 
 function validateUpdate(next: ResourceQuota, previous: ResourceQuota): Problems {
-  const [scopes, before] = [next.spec?.scopes ?? [], previous.spec?.scopes ?? []]
+  const scopes = next.spec?.scopes ?? []
+  const before = previous.spec?.scopes ?? []
   if (deepEqual([...new Set(scopes)].sort(), [...new Set(before)].sort())) return []
   return [invalidValue('spec.scopes', scopes, 'field is immutable')]
 }
 
 function warnings({ spec }: ResourceQuota, { minor }: Features): readonly string[] {
   const hard = minor >= 35 ? (spec?.hard ?? {}) : {}
-  return ['cpu', 'memory', 'storage', 'ephemeral-storage'].flatMap((name) => {
-    const isShort = hard[`requests.${name}`] === undefined && !name.endsWith('storage')
-    const key = isShort ? name : `requests.${name}`
-    const [request, limit] = [hard[key], hard[`limits.${name}`]]
-    return request !== undefined &&
-      limit !== undefined &&
-      compareQuantities(parseQuantity(request), parseQuantity(limit)) > 0
-      ? [
-          `ResourceQuota ${key} (${canonicalQuantity(request)}) should be less than limits.${name} (${canonicalQuantity(limit)})`,
-        ]
-      : []
-  })
+  return ['cpu', 'memory', 'storage', 'ephemeral-storage']
+    .map((name) => {
+      const isShort = hard[`requests.${name}`] === undefined && !name.endsWith('storage')
+      const key = isShort ? name : `requests.${name}`
+      const request = hard[key]
+      const limit = hard[`limits.${name}`]
+      return request !== undefined &&
+        limit !== undefined &&
+        compareQuantities(parseQuantity(request), parseQuantity(limit)) > 0
+        ? `ResourceQuota ${key} (${canonicalQuantity(request)}) should be less than limits.${name} (${canonicalQuantity(limit)})`
+        : undefined
+    })
+    .filter(isDefined)
 }
 
 function usageText({ status }: ResourceQuota, wantsLimits: boolean): string {

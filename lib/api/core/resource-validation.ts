@@ -3,6 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import { checkText, collect, type Problems, type TextRule } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
@@ -87,14 +88,18 @@ export function fractionWarnings(amounts: Amounts | undefined, at: string): read
 }
 
 function pageProblems(field: string, amounts: Amounts): Problems {
-  return Object.entries(amounts).flatMap(([name, amount]) => {
-    if (!name.startsWith(hugePages)) return []
-    const page = tryParseQuantity(name.slice(hugePages.length))?.nano ?? 0n
-    if (page > 0n && (tryParseQuantity(amount)?.nano ?? 0n) % page === 0n) return []
-    return [
-      invalidValue(`${field}[${name}]`, amount, `${amount} is not positive integer multiple of ${name}`),
-    ]
-  })
+  return Object.entries(amounts)
+    .map(([name, amount]) => {
+      if (!name.startsWith(hugePages)) return undefined
+      const page = tryParseQuantity(name.slice(hugePages.length))?.nano ?? 0n
+      if (page > 0n && (tryParseQuantity(amount)?.nano ?? 0n) % page === 0n) return undefined
+      return invalidValue(
+        `${field}[${name}]`,
+        amount,
+        `${amount} is not positive integer multiple of ${name}`,
+      )
+    })
+    .filter(isDefined)
 }
 
 function requestProblems(

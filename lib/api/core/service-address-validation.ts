@@ -6,6 +6,7 @@
  * Source: kubernetes pkg/apis/core/validation (ValidateServiceClusterIPsRelatedFields,
  * validateUpgradeDowngrade…).
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import {
   checkEach,
   checkEnum,
@@ -33,7 +34,8 @@ export function addressProblems(spec: ServiceSpec): Problems {
 }
 
 export function addressChangeProblems(next: Service, previous: Service): Problems {
-  const [after, before] = [next.spec ?? {}, previous.spec ?? {}]
+  const after = next.spec ?? {}
+  const before = previous.spec ?? {}
   if (after.type === 'ExternalName' || before.type === 'ExternalName') return []
   const isHeadless = (spec: ServiceSpec) => spec.clusterIP === 'None'
   return collect(
@@ -51,11 +53,13 @@ function primaryChangeProblems(
 ): Problems {
   const text = `primary ${field === at ? 'clusterIP' : 'ipFamily'} can not be unset`
   if (before.length > 0 && after.length === 0) return [invalidValue(`${field}[0]`, after, text)]
-  return before.flatMap((value, index) =>
-    after[index] === undefined || after[index] === value
-      ? []
-      : [invalidValue(`${field}[${index}]`, after, 'may not change once set')],
-  )
+  return before
+    .map((value, index) =>
+      after[index] === undefined || after[index] === value
+        ? undefined
+        : invalidValue(`${field}[${index}]`, after, 'may not change once set'),
+    )
+    .filter(isDefined)
 }
 
 function externalNameProblems(spec: ServiceSpec): Problems {
@@ -105,12 +109,14 @@ function familyProblems(addresses: readonly string[], { ipFamilies = [] }: Servi
     addresses.length > 1 &&
       found[0] === found[1] &&
       invalidValue(at, addresses, 'may specify no more than one IP for each IP family'),
-    addresses.flatMap((address, index) => {
-      const wanted = ipFamilies[index] ?? ''
-      const text = `expected an ${wanted} value as indicated by \`ipFamilies[${index}]\``
-      return wanted !== found[index] && families.includes(wanted)
-        ? invalidValue(`${at}[${index}]`, address, text)
-        : []
-    }),
+    addresses
+      .map((address, index) => {
+        const wanted = ipFamilies[index] ?? ''
+        const text = `expected an ${wanted} value as indicated by \`ipFamilies[${index}]\``
+        return wanted !== found[index] && families.includes(wanted)
+          ? invalidValue(`${at}[${index}]`, address, text)
+          : undefined
+      })
+      .filter(isDefined),
   )
 }

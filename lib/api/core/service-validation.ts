@@ -99,10 +99,12 @@ export function validateService({ spec }: Service, { gates }: Features): Problem
 
 /** Fields that clients depend on are immutable for as long as the Service's type uses them. */
 export function validateServiceUpdate(next: Service, previous: Service): Problems {
-  const [after, before] = [next.spec ?? {}, previous.spec ?? {}]
+  const after = next.spec ?? {}
+  const before = previous.spec ?? {}
   const isBalanced = after.type === 'LoadBalancer' && before.type === 'LoadBalancer'
   const keepsHealthPort = needsHealthPort(after) && needsHealthPort(before)
-  const [wanted, known] = [after.healthCheckNodePort || 0, before.healthCheckNodePort || 0]
+  const wanted = after.healthCheckNodePort || 0
+  const known = before.healthCheckNodePort || 0
   return collect(
     addressChangeProblems(next, previous),
     isBalanced &&
@@ -128,7 +130,8 @@ export function needsHealthPort({ type, externalTrafficPolicy }: ServiceSpec): b
 
 function externalTrafficProblems(spec: ServiceSpec): Problems {
   const { externalTrafficPolicy: policy, healthCheckNodePort: port = 0 } = spec
-  const [policyField, portField] = ['spec.externalTrafficPolicy', 'spec.healthCheckNodePort']
+  const policyField = 'spec.externalTrafficPolicy'
+  const portField = 'spec.healthCheckNodePort'
   const text = "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
   return collect(
     policy === undefined || isReachable(spec)

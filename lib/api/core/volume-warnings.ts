@@ -1,4 +1,5 @@
 /** Warnings for deprecated or misconfigured volumes. Source: kubernetes pkg/api/pod/warnings.go. */
+import { isDefined } from '../../platform/narrowing.ts'
 import type { PersistentVolumeSpec, Volume } from '../types.ts'
 import { fractionWarnings } from './resource-validation.ts'
 
@@ -50,10 +51,12 @@ export function volumeWarnings(volume: Volume, at: string): readonly string[] {
 /** Finds duplicate and nested paths, which are adjacent after sorting. */
 function overlaps(subject: string, files: readonly { readonly path: string }[] = []): readonly string[] {
   const paths = files.map(({ path }) => `${path}/`).sort()
-  return paths.flatMap((path, index) => {
-    const next = paths[index + 1]
-    return next?.startsWith(path)
-      ? [`${subject}: overlapping paths: "${path.slice(0, -1)}" with "${next.slice(0, -1)}"`]
-      : []
-  })
+  return paths
+    .map((path, index) => {
+      const next = paths[index + 1]
+      return next?.startsWith(path)
+        ? `${subject}: overlapping paths: "${path.slice(0, -1)}" with "${next.slice(0, -1)}"`
+        : undefined
+    })
+    .filter(isDefined)
 }

@@ -99,7 +99,8 @@ function hintProblems(at: string, { hints }: Endpoint): Problems {
     ['forNodes', dns1123SubdomainProblems],
   ] as const
   return rules.flatMap(([list, rule]) => {
-    const [field, names = []] = [`${at}.hints.${list}`, hints?.[list]]
+    const field = `${at}.hints.${list}`
+    const names = hints?.[list] ?? []
     return collect(
       checkCount(field, names, hintsMax),
       checkUnique(field, names, 'name'),

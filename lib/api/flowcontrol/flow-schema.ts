@@ -23,7 +23,8 @@ function setDefaults(schema: FlowSchema): FlowSchema {
 function validate({ metadata: { name = '' }, spec }: FlowSchema): Problems {
   const { matchingPrecedence: precedence = precedenceDefault, distinguisherMethod, rules } = spec ?? {}
   const refusePrecedence = (text: string) => invalidValue('spec.matchingPrecedence', precedence, text)
-  const [at, level] = ['spec.priorityLevelConfiguration.name', spec?.priorityLevelConfiguration?.name]
+  const at = 'spec.priorityLevelConfiguration.name'
+  const level = spec?.priorityLevelConfiguration?.name
   const fixed = mandatoryNames.has(name) && flowSchemaObjects.find((one) => one.metadata.name === name)
   return collect(
     precedence <= 0 && refusePrecedence('must be a positive value'),

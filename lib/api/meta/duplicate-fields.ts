@@ -57,7 +57,10 @@ export function findDuplicateFields(json: string, also?: ReadonlySet<string>): r
 const quote = 0x22
 const colon = 0x3a
 const backslash = 0x5c
-const [openBracket, closeBracket, openBrace, closeBrace] = [0x5b, 0x5d, 0x7b, 0x7d]
+const openBracket = 0x5b
+const closeBracket = 0x5d
+const openBrace = 0x7b
+const closeBrace = 0x7d
 
 /** Whether UTF-8 JSON is nested deeper than `max`. Runs in linear time without recursion. */
 export function isNestedDeeper(json: Uint8Array, max: number): boolean {

@@ -10,6 +10,7 @@
  *
  * Source: apimachinery pkg/util/managedfields; structured-merge-diff merge/update.go.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import type { Schema } from '../apiextensions/json-schema.ts'
 import type { KubeObject } from '../kind.ts'
 import type { ManagedFieldsEntry, ObjectMeta } from '../types.ts'
@@ -78,21 +79,21 @@ export function withoutUnmanaged(set: FieldSet, definition?: string, subresource
 
 /** Parses an object's managedFields, skipping malformed entries. */
 export function managersOf(object: { readonly metadata: ObjectMeta }): readonly Manager[] {
-  return (object.metadata.managedFields ?? []).flatMap((entry) => {
-    if (entry.operation !== 'Apply' && entry.operation !== 'Update') return []
-    const fields = parseFieldSet(entry.fieldsV1)
-    if (isEmptySet(fields)) return []
-    return [
-      {
+  return (object.metadata.managedFields ?? [])
+    .map((entry): Manager | undefined => {
+      if (entry.operation !== 'Apply' && entry.operation !== 'Update') return undefined
+      const fields = parseFieldSet(entry.fieldsV1)
+      if (isEmptySet(fields)) return undefined
+      return {
         manager: entry.manager ?? '',
         operation: entry.operation,
         apiVersion: entry.apiVersion ?? '',
         subresource: entry.subresource ?? '',
         time: entry.time,
         fields,
-      },
-    ]
-  })
+      }
+    })
+    .filter(isDefined)
 }
 
 function compareTexts(a: string, b: string): number {

@@ -115,7 +115,10 @@ void t.test('lastTransitionTime changes only when the status does', (t) => {
 })
 
 void t.test('ages have at most three significant digits', (t) => {
-  const [second, minute, hour, day] = [1000, 60_000, 3_600_000, 86_400_000]
+  const second = 1000
+  const minute = 60_000
+  const hour = 3_600_000
+  const day = 86_400_000
   const cases: readonly (readonly [number, string])[] = [
     [-2000, '<invalid>'],
     [0, '0s'],

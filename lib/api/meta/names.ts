@@ -89,7 +89,8 @@ export function wildcardProblems(text: string): string[] {
 export function domainPathProblems(text: string): string[] {
   const slash = text.indexOf('/')
   if (slash === -1) return ['must be a domain-prefixed path (such as "acme.io/foo")']
-  const [domain, path] = [text.slice(0, slash), text.slice(slash + 1)]
+  const domain = text.slice(0, slash)
+  const path = text.slice(slash + 1)
   const problems = dns1123SubdomainProblems(domain)
   if (path === '') problems.push('must be a domain-prefixed path (such as "acme.io/foo")')
   else if (!/^[A-Za-z0-9/\-._~%!$&'()*+,;=:]+$/.test(path))

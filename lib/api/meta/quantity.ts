@@ -219,7 +219,8 @@ export function canonicalAmount(text: string): string {
  * rounded to thousandths nor capped, but rounded amounts such as `1.1Gi` up to whole bytes.
  */
 export function isLegacyFormOf(stored: string, text: string): boolean {
-  const [before, now] = [tryParseQuantity(stored), tryParseQuantity(text)]
+  const before = tryParseQuantity(stored)
+  const now = tryParseQuantity(text)
   if (!before || !now) return false
   const isFractionalBytes = now.nano > 1024n * nanoPerUnit && now.nano % nanoPerUnit !== 0n
   if (isFractionalBytes && before.nano === ceilDivide(now.nano, nanoPerUnit) * nanoPerUnit) return true

@@ -56,7 +56,8 @@ export function inFormOf(definition: string, next: KubeObject, previous: KubeObj
 function structInFormOf<T extends JsonObject>(definition: string, next: T, previous: JsonObject): T {
   const changes: Record<string, unknown> = {}
   for (const field of findDefinition(definition)?.fields.values() ?? []) {
-    const [after, before] = [next[field.name], previous[field.name]]
+    const after = next[field.name]
+    const before = previous[field.name]
     if (after === before) continue
     if (after !== undefined && before !== undefined)
       changes[field.name] = valueInFormOf(field.type, after, before)

@@ -8,6 +8,7 @@
  * Source: sigs.k8s.io/structured-merge-diff typed (tofieldset.go, compare.go, merge.go, remove.go).
  */
 import { memoize } from '../../platform/collections/memoize.ts'
+import { isDefined } from '../../platform/narrowing.ts'
 import { fieldSchema, metaFields, ownProperty, type Schema } from '../apiextensions/json-schema.ts'
 import type { FieldSet } from './field-set.ts'
 import { emptySet, formatPath, isEmptySet, leafSet } from './field-set.ts'
@@ -162,18 +163,22 @@ function omitsAllKeys(item: unknown, shape: Shape): boolean {
 
 function itemProblems(list: readonly unknown[], shape: Shape, path: readonly string[]): string[] {
   const seen = new Set<string>()
-  return list.flatMap((item, index) => {
-    if (item === null)
-      return [`${formatPath(path)}: element ${index}: associative list may not have a null element`]
-    const element = elementOf(item, shape)
-    const isDuplicate = seen.has(element)
-    seen.add(element)
-    if (shape.kind === 'list' && omitsAllKeys(item, shape)) {
-      const why = `omits all key fields ["${shape.keys.join('" "')}"] (and doesn't have default values for any key fields)`
-      return [`${formatPath(path)}: element ${index}: associative list with keys has an element that ${why}`]
-    }
-    return isDuplicate ? [`${formatPath(path)}: duplicate entries for key ${formatPath([element])}`] : []
-  })
+  return list
+    .map((item, index) => {
+      if (item === null)
+        return `${formatPath(path)}: element ${index}: associative list may not have a null element`
+      const element = elementOf(item, shape)
+      const isDuplicate = seen.has(element)
+      seen.add(element)
+      if (shape.kind === 'list' && omitsAllKeys(item, shape)) {
+        const why = `omits all key fields ["${shape.keys.join('" "')}"] (and doesn't have default values for any key fields)`
+        return `${formatPath(path)}: element ${index}: associative list with keys has an element that ${why}`
+      }
+      return isDuplicate
+        ? `${formatPath(path)}: duplicate entries for key ${formatPath([element])}`
+        : undefined
+    })
+    .filter(isDefined)
 }
 
 /** Reports null list items and those with missing or duplicate keys, which cannot be applied. */
@@ -242,7 +247,8 @@ export function compareValues(before: unknown, after: unknown, typed: Typed, add
   if (after === undefined) return { ...noDifference, removed: allPathsOf(before, typed, addsZeros) }
   // Go reads a stored empty list as nil.
   if (addsZeros && after === null && typed.type && deepEqual(before, [])) return noDifference
-  const [oldShape, newShape] = [shapeOf(before, typed), shapeOf(after, typed)]
+  const oldShape = shapeOf(before, typed)
+  const newShape = shapeOf(after, typed)
   if (oldShape === atomic && newShape === atomic)
     return deepEqual(before, after) ? noDifference : { ...noDifference, modified: leafSet }
   const oldChildren = childrenOf(addsZeros ? withOwnedZeros(before, typed.type) : before, typed, oldShape)
@@ -354,7 +360,8 @@ export function removeFields(
   const shape = shapeOf(value, typed)
   if (released.children.size === 0 || shape.kind === 'atomic') return value
   const rest = (element: string, part: unknown, partType: Typed): unknown => {
-    const [own, held] = [released.children.get(element), kept?.children.get(element)]
+    const own = released.children.get(element)
+    const held = kept?.children.get(element)
     if (!own) return part
     const isGone = isDeclared(typed, element)
       ? !held && !isEmptySet(fieldsOf(part, partType))

@@ -132,7 +132,9 @@ export function bindingConditionProblems(
 ): Problems {
   const lists = ['bindingConditions', 'bindingFailureConditions'] as const
   return lists.flatMap((list, index) => {
-    const [field, own = [], other = []] = [`${at}.${list}`, device[list], device[lists[1 - index] ?? list]]
+    const field = `${at}.${list}`
+    const own = device[list] ?? []
+    const other = device[lists[1 - index] ?? list] ?? []
     return collect(
       checkCount(field, own, 4),
       checkUnique(field, own),
@@ -205,7 +207,8 @@ function rangeProblems(
   capacity: bigint,
 ): Problems {
   if (range.min === undefined) return [required(`${at}.min`, 'required when validRange is defined')]
-  const [min, step] = [nanoOf(range.min), nanoOf(range.step)]
+  const min = nanoOf(range.min)
+  const step = nanoOf(range.step)
   const max = range.max === undefined ? undefined : nanoOf(range.max)
   return collect(
     (min > capacity || byDefault < min) &&

@@ -154,7 +154,8 @@ function stateText({ metadata, status }: Claim): string {
     reserved: status?.reservedFor?.length,
   }
   return Object.entries(states)
-    .flatMap(([state, applies]) => (applies ? [state] : []))
+    .filter(([, applies]) => applies)
+    .map(([state]) => state)
     .join(',')
 }
 

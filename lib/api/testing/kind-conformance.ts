@@ -79,9 +79,9 @@ function touchAll(kind: Kind, object: KubeObject): void {
 function checkAnything(t: Test, kind: Kind, definition: Definition): void {
   const body = definitionArbitrary(definition)
   const property = fc.property(body, body, (a, b) => {
-    const [next, previous] = [a, b].map((fields) =>
-      created(kind, { metadata: {}, ...fields, apiVersion: apiVersionOf(kind), kind: kind.kind }),
-    )
+    const type = { apiVersion: apiVersionOf(kind), kind: kind.kind }
+    const next = created(kind, { metadata: {}, ...a, ...type })
+    const previous = created(kind, { metadata: {}, ...b, ...type })
     if (next === undefined || previous === undefined) return false
     kind.validate(next, defaultFeatures)
     const changed = kind.setDefaults(kind.prepareForUpdate(next, previous, defaultFeatures))

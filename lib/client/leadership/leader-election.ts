@@ -255,7 +255,8 @@ class Elector {
       await this.#attempt(signal, async (options) => {
         await view.read(options)
         // No `await` may separate this decision from the version of the Lease that is written.
-        const [slowdown, canFence] = [this.#timing.slowdown(), this.#canFence()]
+        const slowdown = this.#timing.slowdown()
+        const canFence = this.#canFence()
         this.#step({ kind: 'acquire', seen: view, suspected, slowdown, canFence })
         if (this.candidate.role.kind !== 'claimant') return
         this.#recordClaim(suspected)
@@ -420,7 +421,9 @@ class Elector {
 
   /** A renewal can conflict with its own hedge, or with a copy that was sent again. It has then succeeded. */
   #countAppliedRenewal(): void {
-    const [{ role }, write, stored] = [this.candidate, this.#latestWrite, this.view.lease]
+    const { role } = this.candidate
+    const write = this.#latestWrite
+    const stored = this.view.lease
     if (role.kind === 'holder' && write && stored && showsLatestWrite(role.term, this.view))
       this.#step({ kind: 'stored', write, stored })
   }

@@ -43,7 +43,8 @@ export function leasesFor(
     },
   })
   const durationMs = stretchMs(timing.configured.leaseDurationMs, slowdown)
-  const [next, plain] = [lasting(durationMs), lasting(timing.configured.leaseDurationMs)]
+  const next = lasting(durationMs)
+  const plain = lasting(timing.configured.leaseDurationMs)
   // The rule "drain-first": unfenced writes get a full duration to end, as they do under any other holder.
   const isDrained = mode.kind === 'fenced' && sentMs - mode.sinceMs >= durationMs
   const hasStarted = role.kind === 'holder' && role.hasStarted

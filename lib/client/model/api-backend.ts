@@ -121,8 +121,12 @@ function resourceClientOf(
     updateStatus: put('update', 'status'),
     patch: (name, body, options) =>
       send('patch', name, { subresource: options.subresource ?? '', body, options }),
-    delete: async (name, options = {}) => void (await send('delete', name, { options })),
-    deleteCollection: async (options = {}) => void (await send('deletecollection', '', { options })),
+    delete: async (name, options = {}) => {
+      await send('delete', name, { options })
+    },
+    deleteCollection: async (options = {}) => {
+      await send('deletecollection', '', { options })
+    },
     createSubresource: (name, subresource, body, options = {}) =>
       send('create', name, { subresource, body, options }),
     updateSubresource: (name, subresource, body, options = {}) =>

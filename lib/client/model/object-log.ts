@@ -182,7 +182,8 @@ export function revisionOf({ metadata }: ApiObject): number {
 
 /** The index of the first item after `revision`, in a list that is ordered by revision. */
 export function indexAfter(items: readonly { readonly revision: number }[], revision: number): number {
-  let [low, high] = [0, items.length]
+  let low = 0
+  let high = items.length
   while (low < high) {
     const middle = (low + high) >>> 1
     if ((items[middle]?.revision ?? 0) <= revision) low = middle + 1

@@ -100,7 +100,8 @@ t.test('a command ends the faults that are in its way, and names them', async (t
 })
 
 t.test('a successor completes a power cut, once', async (t) => {
-  const [first, successor] = [setUp(), setUp()]
+  const first = setUp()
+  const successor = setUp()
   await act(first.faults, 'power-cut', ['n1'])
   await successor.faults.sync(first.faults.list())
   await successor.faults.sync()

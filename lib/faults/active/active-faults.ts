@@ -143,7 +143,9 @@ export class ActiveFaults {
   }
 
   impairments(): readonly ActiveImpairment[] {
-    return this.#active.flatMap((one) => (one.kind === 'impairment' ? { ...one.impairment, id: one.id } : []))
+    return this.#active
+      .filter((one) => one.kind === 'impairment')
+      .map((one) => ({ ...one.impairment, id: one.id }))
   }
 
   /** Begins an `Impairment` or a `Partition` of the control port's protocol. @throws FaultRefused */
@@ -157,7 +159,9 @@ export class ActiveFaults {
 
   /** Ends these impairments, by default all. @returns the sum of their hits */
   async clear(ids?: readonly number[]): Promise<number> {
-    const selected = this.impairments().flatMap(({ id }) => ((ids?.includes(id) ?? true) ? id : []))
+    const selected = this.impairments()
+      .filter(({ id }) => ids?.includes(id) ?? true)
+      .map(({ id }) => id)
     return (await this.endByIds(selected)).reduce((sum, { hits = 0 }) => sum + hits, 0)
   }
 
@@ -276,7 +280,9 @@ export class ActiveFaults {
     for (const [id, timer] of this.#expiries)
       if (!impairments.some((one) => one.id === id) && this.#expiries.delete(id)) timer.cancel()
     // An expired impairment that the driver cannot end stays in `status`, and `heal` shows the error.
-    const expire = (id: number) => void Promise.allSettled([this.end((one) => one.id === id)])
+    const expire = (id: number) => {
+      void Promise.allSettled([this.end((one) => one.id === id)])
+    }
     for (const { id, forMs } of impairments)
       if (forMs && !this.#expiries.has(id))
         this.#expiries.set(

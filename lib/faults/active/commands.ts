@@ -2,6 +2,7 @@
  * The edge between the list of active faults and the commands. Commands name targets and not ids, and they
  * keep their released spellings: `skedia cut` and its row in `status` stand for the kind `isolate`.
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import { type Action, effectsOfActions, type FaultAction, isFaultAction } from '../actions.ts'
 import { faultKinds, type KindOf } from '../fault.ts'
 import { describeImpairment } from '../impairments/impairment.ts'
@@ -67,7 +68,9 @@ async function recover(faults: ActiveFaults, action: Recovery, name: string): Pr
   const ended = await faults.endSelection((active) => faultsEndedBy(action, given, layout, active))
   if (action === 'resume' && ended.length === 0 && faults.wanted().processes.has(name))
     throw new FaultRefused('E_NOT_RUNNING', `cannot resume ${name}`, 'it is down', `skedia start ${name}`)
-  const [target = given] = ended.flatMap((one) => ('target' in one && !isOfProcess(one) ? one.target : []))
+  const [target = given] = ended
+    .map((one) => ('target' in one && !isOfProcess(one) ? one.target : undefined))
+    .filter(isDefined)
   return { ...target, changed: ended.length > 0, ended }
 }
 
@@ -126,7 +129,9 @@ export function nameOf(fault: ActiveFault): string {
 }
 
 export function rowOf(fault: Exclude<ActiveFault, { kind: 'impairment' }>): FaultRow {
-  const uids = targetsIn(fault).flatMap((one) => (one.kind === 'pod' ? [[one.name, one.uid]] : []))
+  const uids: [name: string, uid: string][] = []
+  for (const one of targetsIn(fault))
+    if (one.kind === 'pod' && one.uid !== undefined) uids.push([one.name, one.uid])
   const row = {
     target: nameOf(fault),
     ...(uids.length > 0 && { podUids: Object.fromEntries(uids) }),

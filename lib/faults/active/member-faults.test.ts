@@ -69,7 +69,8 @@ t.test('a cut is one-directional, and lasts until all impairments of that link h
   await faults.impair({ kind: 'cut', links: [[follower.name, leader.name]], forMs: 150 })
   t.equal(await revisionAfterWrite(), 3, 'it still receives from the leader')
   const cut = { kind: 'cut', links: [[leader.name, follower.name]] }
-  const [first, second] = [await faults.impair(cut), await faults.impair(cut)]
+  const first = await faults.impair(cut)
+  const second = await faults.impair(cut)
   await faults.clear([first.id])
   t.equal(await revisionAfterWrite(), 3)
   t.same(faults.impairments(), [second], 'the timed impairment has expired')

@@ -1,4 +1,5 @@
 /** Which side of a partition each process and pod is on. Pure. */
+import { isDefined } from '../../platform/narrowing.ts'
 import { isUsed } from '../impairments/impairment.ts'
 import type { Link } from '../links.ts'
 import { FaultRefused } from '../refusal.ts'
@@ -66,7 +67,9 @@ export function sidesOf(layout: Layout, groups: Groups): Sides {
       (side) => 2 * members.filter((one) => one === side).length > members.length,
     )
   const pods = groups.flatMap((group, side) =>
-    group.flatMap((one) => (one.kind === 'pod' ? [[one.uid ?? one.name, side]] : [])),
+    group
+      .map((one) => (one.kind === 'pod' ? ([one.uid ?? one.name, side] as const) : undefined))
+      .filter(isDefined),
   )
   const otherPods = pods.length > 0 ? groupWith(groups, ({ kind }) => kind === 'rest') : undefined
   return { processes, pods: Object.fromEntries(pods), otherPods }

@@ -77,9 +77,9 @@ export function wantedState(layout: Layout, faults: readonly ActiveFault[]): Wan
 
 /** The links between processes that the partitions among `faults` cut. */
 export function partitionedLinks(layout: Layout, faults: readonly ActiveFault[]): Link[] {
-  return faults.flatMap((fault) =>
-    fault.kind === 'partition' ? linksAcross(sidesOf(layout, fault.groups)) : [],
-  )
+  return faults
+    .filter((fault) => fault.kind === 'partition')
+    .flatMap((fault) => linksAcross(sidesOf(layout, fault.groups)))
 }
 
 function addEffect(wanted: WantedState, layout: Layout, fault: TargetedFault): void {
@@ -132,7 +132,8 @@ function addEffect(wanted: WantedState, layout: Layout, fault: TargetedFault): v
       return degrade(wanted.network, target, 0, fault.delayMs)
     }
     case 'full-disk':
-      return void wanted.fullDisks.push(target)
+      wanted.fullDisks.push(target)
+      return
     case 'bit-flip':
       return // It has no lasting state; see `FaultDriver.applyOnce`.
     default:

@@ -15,10 +15,13 @@ async function connected(member?: string) {
     const port = new FaultPort(platform, name === member ? member : undefined)
     return { ...port.platform, actions: port.actions }
   }
-  const [server, client] = [start('a1'), start('s1')]
+  const server = start('a1')
+  const client = start('s1')
   const seen: string[] = []
   const request = async () => ({ status: 200, headers: {}, body: `${seen.push('request')}` })
-  const grpc: GrpcHandler = (call) => void (call.onMessage = (message) => call.reply(message))
+  const grpc: GrpcHandler = (call) => {
+    call.onMessage = (message) => call.reply(message)
+  }
   const limits = { frameBytesMax: 1000, messageBytesMax: 1000, onFrames: () => {} }
   if (member)
     void server.network.listenClients({ address, tls: undefined, ...limits, http: { request }, grpc })
@@ -29,11 +32,12 @@ async function connected(member?: string) {
     server,
     client,
     seen,
-    send: () =>
+    send: () => {
       void fetchText(client, http, { url: 'http://a1:1/', timeoutMs: 5000 }).then(
         () => seen.push('response'),
         () => seen.push('timeout'),
-      ),
+      )
+    },
     cut: (...links: readonly Link[]) =>
       client.actions.get('impair')?.({ peers: { a1: 'a1:1' }, impairments: [{ kind: 'cut', links }] }),
     after: (timeMs: number) => world.run(timeMs).then(() => seen.splice(0)),

@@ -75,7 +75,8 @@ void t.test('healing keeps a connection that lost no frames', async (t) => {
 })
 
 void t.test('a locally closed connection gets no close event', async (t) => {
-  const [early, late] = [await linked(), await linked()]
+  const early = await linked()
+  const late = await linked()
   early.connection.close()
   for (const { links, connection } of [early, late]) {
     links.cut()

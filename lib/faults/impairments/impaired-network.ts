@@ -176,7 +176,8 @@ function impairedFrames(
   inner: FrameConnection,
   afterDelay: (send: () => void) => void,
 ): FrameConnection {
-  let [waitingBytes, isClosed] = [0, false]
+  let waitingBytes = 0
+  let isClosed = false
   const pass = gate.stream(remote, () => {
     if (isClosed) return
     outer.close()

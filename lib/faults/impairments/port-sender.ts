@@ -87,7 +87,9 @@ export class PortSender {
       for (const [id, count] of Object.entries(JSON.parse(response ?? '{}')))
         port.hits.set(Number(id), Math.max(port.hits.get(Number(id)) ?? 0, Number(count)))
       if (!this.#isClosed && !(port.isAcknowledged && deepEqual(port.share, empty)))
-        port.repeat = this.#clock.setTimer(repeatMs, () => void this.#enqueue(process, port))
+        port.repeat = this.#clock.setTimer(repeatMs, () => {
+          void this.#enqueue(process, port)
+        })
     })
     return port.lastRequest
   }

@@ -39,7 +39,8 @@ export async function watchProgress({
   boundMs,
   signal,
 }: ProgressWatch): Promise<ProgressVerdict> {
-  let [slowdown, confirmFromMs] = [1, Number.POSITIVE_INFINITY]
+  let slowdown = 1
+  let confirmFromMs = Number.POSITIVE_INFINITY
   for (; ; await sleep(clock, silencesMs.requests)) {
     slowdown = Math.max(slowdown, clock.slowdown())
     const gaps = probe.gaps(sinceMs)

@@ -163,7 +163,8 @@ export class ProgressProbe {
   }
 
   async #startWrites(client: number): Promise<void> {
-    const [maps, name] = [`${this.#core}/configmaps`, `written-${client}`]
+    const maps = `${this.#core}/configmaps`
+    const name = `written-${client}`
     const created = await this.#call<ConfigMap>(client, `POST ${maps}`, { metadata: { name } })
     let resourceVersion = created.metadata?.resourceVersion
     // To detect a lost write, each write adds a key that the response to the next write must still contain.

@@ -6,6 +6,7 @@
  *                                      └ was in flight        └ resumedMs
  *                                      ◀──────── gapMs ───────▶
  */
+import { isDefined } from '../../platform/narrowing.ts'
 import { silencesMs } from '../../platform/timeouts/liveness.ts'
 
 export const progressKinds = ['write', 'watch', 'scale', 'bind'] as const
@@ -43,7 +44,10 @@ export interface WorkGap extends Gap {
 /** The gap in the period from `sinceMs` to `nowMs`. The successes must be in order of their ends. */
 export function gapOf(successes: readonly Success[], sinceMs: number, nowMs: number): Gap {
   const recent = successes.slice(successes.findLastIndex(({ endMs }) => endMs < sinceMs) + 1)
-  let [gapMs, fromMs, resumedMs, previousMs] = [0, sinceMs, sinceMs, sinceMs]
+  let gapMs = 0
+  let fromMs = sinceMs
+  let resumedMs = sinceMs
+  let previousMs = sinceMs
   for (const { endMs } of recent) {
     if (endMs - previousMs > gapMs) {
       gapMs = endMs - previousMs
@@ -72,11 +76,13 @@ export function worstGaps(tracks: readonly Track[], sinceMs: number, nowMs: numb
   const all = tracks
     .map(({ kind, successes, lastError }) => ({ kind, ...gapOf(successes, sinceMs, nowMs), lastError }))
     .sort((one, other) => other.gapMs - one.gapMs)
-  return progressKinds.flatMap((kind) => {
-    const own = all.filter((gap) => gap.kind === kind)
-    const latestMs = Math.max(...own.map(({ resumedMs = Number.POSITIVE_INFINITY }) => resumedMs))
-    return own[0] ? { ...own[0], resumedMs: Number.isFinite(latestMs) ? latestMs : undefined } : []
-  })
+  return progressKinds
+    .map((kind) => {
+      const own = all.filter((gap) => gap.kind === kind)
+      const latestMs = Math.max(...own.map(({ resumedMs = Number.POSITIVE_INFINITY }) => resumedMs))
+      return own[0] ? { ...own[0], resumedMs: Number.isFinite(latestMs) ? latestMs : undefined } : undefined
+    })
+    .filter(isDefined)
 }
 
 /** Returns a phrase such as `no pod scheduling for 12.3 s`. */

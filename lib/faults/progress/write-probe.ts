@@ -56,7 +56,9 @@ export class WriteProbe {
     this.#tasks.run('writer', async (signal) => {
       let nextMs = this.#clock.monotonicMs()
       while (this.#isWriting && !signal.aborted) {
-        this.#tasks.run('write', async (inner) => void (await this.writeOnce(inner)))
+        this.#tasks.run('write', async (inner) => {
+          await this.writeOnce(inner)
+        })
         nextMs = Math.max(nextMs + writeEveryMs, this.#clock.monotonicMs())
         await sleep(this.#clock, Math.max(0, nextMs - this.#clock.monotonicMs()), signal)
       }
@@ -116,7 +118,8 @@ export async function waitForWrites(
       (probe) => !hasResumed(probe.records(), { faultMs: sinceMs, count: requiredWrites }),
     )
     if (waiting.length === 0) return true
-    const [nowMs, limitMs] = [clock.monotonicMs(), stretchMs(timeoutMs, clock.slowdown())]
+    const nowMs = clock.monotonicMs()
+    const limitMs = stretchMs(timeoutMs, clock.slowdown())
     if (waiting.some((probe) => nowMs - lastAckMs(probe) > limitMs)) return false
     if (nowMs - startMs > timeoutsMax * limitMs) return false
     await sleep(clock, pollMs)

@@ -1,4 +1,5 @@
 /** Computes failover statistics from a probe's write records. Pure. Times are on the monotonic clock. */
+import { isDefined } from '../../platform/narrowing.ts'
 import { type Gap, gapOf } from './progress-record.ts'
 
 /** The times at which one write was sent and, if it succeeded, acknowledged. */
@@ -41,7 +42,8 @@ export function failoverStatsOf(records: readonly WriteRecord[], faultMs: number
 /** The gap in the acknowledgements between `sinceMs` and the last acknowledgement. */
 export function gapInWrites(records: readonly WriteRecord[], sinceMs: number): Gap {
   const successes = records
-    .flatMap(({ sentMs, ackedMs }) => (ackedMs === undefined ? [] : { startMs: sentMs, endMs: ackedMs }))
+    .map(({ sentMs, ackedMs }) => (ackedMs === undefined ? undefined : { startMs: sentMs, endMs: ackedMs }))
+    .filter(isDefined)
     .sort((one, other) => one.endMs - other.endMs)
   return gapOf(successes, sinceMs, successes.at(-1)?.endMs ?? sinceMs)
 }

@@ -5,7 +5,8 @@ import { withAnySignal } from './signals.ts'
 t.test(
   'the combined signal aborts with the first reason, even if a source has already aborted',
   async (t) => {
-    const [first, second] = [new AbortController(), new AbortController()]
+    const first = new AbortController()
+    const second = new AbortController()
     await withAnySignal([first.signal, second.signal], async (signal) => {
       t.equal(signal.aborted, false)
       second.abort('second')

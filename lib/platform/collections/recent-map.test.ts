@@ -8,7 +8,8 @@ void t.test('it behaves like a Map, however long entries live', (t) => {
   const step = fc.record({ skipped: fc.nat(3000), ends: fc.option(fc.nat(20)) })
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-      const [map, model] = [new RecentMap<string>(), new Map<number, string>()]
+      const map = new RecentMap<string>()
+      const model = new Map<number, string>()
       let key = 0
       for (const { skipped, ends } of steps) {
         key += 1 + skipped

@@ -40,7 +40,8 @@ export class RecentMap<Value> {
 
   /** Doubles the slots, which cannot cause new collisions. */
   #grow(): void {
-    const [keys, values] = [this.#keys, this.#values]
+    const keys = this.#keys
+    const values = this.#values
     this.#keys = emptySlots(2 * keys.length, -1)
     this.#values = emptySlots<Value | undefined>(2 * keys.length, undefined)
     keys.forEach((key, i) => {

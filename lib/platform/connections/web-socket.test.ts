@@ -5,7 +5,9 @@ function receiving(chunks: Uint8Array[], sent: number[] = []): WebSocket {
   return new WebSocket({
     remote: { host: '127.0.0.1', port: 1 },
     read: async () => chunks.shift(),
-    write: async (bytes) => void sent.push(...bytes),
+    write: async (bytes) => {
+      sent.push(...bytes)
+    },
     end: () => {},
     cancel: () => {},
   })
@@ -21,7 +23,8 @@ void t.test('the handshake matches the example in RFC 6455', async (t) => {
 void t.test('fragments are reassembled, a ping gets a pong, and a close frame ends the stream', async (t) => {
   const frame = (opcode: number, ...payload: number[]) =>
     formatFrame(opcode, Uint8Array.from(payload), 'client')
-  const [message, sent] = [frame(2, 1, 2, 3), new Array<number>()]
+  const message = frame(2, 1, 2, 3)
+  const sent = new Array<number>()
   const socket = receiving(
     [frame(9, 7), message.subarray(0, 7), message.subarray(7), frame(8), frame(2, 4)],
     sent,

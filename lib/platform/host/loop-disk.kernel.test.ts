@@ -36,7 +36,8 @@ async function created(name: string): Promise<LoopDisk> {
 }
 
 t.test('a power cut refuses every file system but that of its own image', async (t) => {
-  const [own, other] = [await created('own'), await created('other')]
+  const own = await created('own')
+  const other = await created('other')
   files.makeDirectory(`${dir}/bare`)
   files.symlink(`${dir}/other`, `${dir}/link`)
   files.symlink(other.image, `${dir}/alias.img`)

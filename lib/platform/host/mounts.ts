@@ -1,4 +1,5 @@
 /** Queries the mount table (proc_pid_mountinfo(5)), which lists canonical paths with octal escapes. */
+import { isDefined } from '../narrowing.ts'
 import { canonicalPath } from './canonical-path.ts'
 import type { Files } from '../files.ts'
 import type { Processes } from '../processes.ts'
@@ -13,7 +14,8 @@ export function parseMountPoints(mountInfo: string, root: string): readonly stri
   const prefix = root === '/' ? root : `${root}/`
   return mountInfo
     .split('\n')
-    .flatMap((line) => line.split(' ', 5)[4] ?? [])
+    .map((line) => line.split(' ', 5)[4])
+    .filter(isDefined)
     .map((path) =>
       path.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8))),
     )

@@ -139,12 +139,16 @@ export function hasHttpd(files: Files, busyboxPath: string): boolean {
 
 /** Whether the file is a 64-bit little-endian ELF file without a PT_INTERP program header. See elf(5). */
 export function isStaticExecutable(files: Files, path: string): boolean {
-  const [elfMagic, elf64LittleEndian, interpreterType] = [0x7f454c46, 0x0201, 3]
+  const elfMagic = 0x7f454c46
+  const elf64LittleEndian = 0x0201
+  const interpreterType = 3
   const bytes = files.readBytes(path, { position: 0, length: 4096 })
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   if (bytes.length < 64 || view.getUint32(0) !== elfMagic || view.getUint16(4) !== elf64LittleEndian)
     return false
-  const [offset, size, count] = [view.getUint32(32, true), view.getUint16(54, true), view.getUint16(56, true)]
+  const offset = view.getUint32(32, true)
+  const size = view.getUint16(54, true)
+  const count = view.getUint16(56, true)
   return Array.from({ length: count }, (_, index) => offset + index * size).every(
     (at) => at + 4 <= bytes.length && view.getUint32(at, true) !== interpreterType,
   )

@@ -3,6 +3,7 @@
  * stub resolver on the host's loopback is unreachable. See systemd-resolved.service(8).
  */
 import type { Files } from '../files.ts'
+import { isDefined } from '../narrowing.ts'
 
 const usualPath = '/etc/resolv.conf'
 const resolvedPath = '/run/systemd/resolve/resolv.conf'
@@ -40,7 +41,8 @@ export function nameServersIn(text: string): readonly string[] {
   return text
     .split('\n')
     .map((line) => line.trim().split(/\s+/))
-    .flatMap(([word, address]) => (word === 'nameserver' && address !== undefined ? [address] : []))
+    .map(([word, address]) => (word === 'nameserver' && address !== undefined ? address : undefined))
+    .filter(isDefined)
 }
 
 /** Reachable from this network namespace alone. */

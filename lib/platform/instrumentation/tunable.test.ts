@@ -3,7 +3,8 @@ import { sometimes, startCounting } from './coverage.ts'
 import { overrideTunables, tunable } from './tunable.ts'
 
 t.test('a limit has its production value unless the simulation chooses another', (t) => {
-  const [chosen, other] = [tunable('chosen', 100, [0]), tunable('other', 200, [1])]
+  const chosen = tunable('chosen', 100, [0])
+  const other = tunable('other', 200, [1])
   overrideTunables((name, [small]) => (name === 'chosen' ? small : undefined))
   t.same([chosen(), other()], [0, 200])
   overrideTunables(undefined)

@@ -14,6 +14,7 @@ import {
   X509CertificateGenerator,
 } from '@peculiar/x509'
 import type { CertificateSigner, CertificateOptions } from '../crypto.ts'
+import { isDefined } from '../narrowing.ts'
 import { type CertificateAuthority, serial } from './certificates.ts'
 
 const keyUsages: Readonly<Record<string, KeyUsageFlags>> = {
@@ -101,7 +102,7 @@ function extensionsOf(
   { usages }: CertificateOptions,
 ): readonly Extension[] {
   const flags = usages.reduce((sum, usage) => sum | (keyUsages[usage] ?? 0), 0)
-  const extended = usages.flatMap((usage) => extendedUsages[usage] ?? [])
+  const extended = usages.map((usage) => extendedUsages[usage]).filter(isDefined)
   return [
     new BasicConstraintsExtension(false, undefined, true),
     ...(flags === 0 ? [] : [new KeyUsagesExtension(flags, true)]),

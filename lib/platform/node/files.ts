@@ -82,7 +82,10 @@ export function createNodeFiles(): Files {
     link: (existing, path) => guarded('link', path, () => fs.linkSync(existing, path)),
     chmod: (path, mode) => guarded('change mode of', path, () => fs.chmodSync(path, mode)),
     chown: (path, uid, gid) => guarded('change owner of', path, () => fs.lchownSync(path, uid, gid)),
-    makeFifo: (path) => guarded('create fifo', path, () => void execFileSync('mkfifo', [path])),
+    makeFifo: (path) =>
+      guarded('create fifo', path, () => {
+        execFileSync('mkfifo', [path])
+      }),
     watch: (path, onChange) => guarded('watch', path, () => watchPath(path, onChange)),
   }
 }

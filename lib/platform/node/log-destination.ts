@@ -11,7 +11,9 @@ export function fileDestination(
   descriptor: number,
   onLoss: (lines: number) => void,
 ): { write(line: string): void } {
-  let [waiting, lostLines, isWriting] = ['', 0, false]
+  let waiting = ''
+  let lostLines = 0
+  let isWriting = false
   const flushAtExit = (): void => {
     try {
       writeSync(descriptor, waiting)
@@ -23,7 +25,10 @@ export function fileDestination(
     const text = waiting
     waiting = ''
     isWriting = text !== ''
-    if (!isWriting) return void process.off('exit', flushAtExit)
+    if (!isWriting) {
+      process.off('exit', flushAtExit)
+      return
+    }
     write(descriptor, text, (error) => {
       const earlier = lostLines
       lostLines = error ? earlier + text.split('\n').length - 1 : 0

@@ -29,7 +29,8 @@ export function requireRealNextTick(): void {
 export async function requireRealIo(platform: Platform): Promise<void> {
   if (!existsSync(process.execPath))
     throw new Error('node:fs is mocked, as by mock-fs; start the cluster before you mock the file system')
-  const [host, timeoutMs] = ['127.0.0.1', 30_000]
+  const host = '127.0.0.1'
+  const timeoutMs = 30_000
   const handler = { request: async () => ({ status: 200, headers: {}, body: 'skedia' }) }
   const listener = await platform.network.listenHttp({ address: { host, port: 0 }, tls: undefined, handler })
   const client = platform.network.httpClient({ connectTimeoutMs: timeoutMs })

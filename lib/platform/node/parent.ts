@@ -14,7 +14,10 @@ export function watchParent(onGone: () => void, onLine?: (line: string) => void)
   process.stdin.on('close', once)
   process.stdin.on('error', once)
   process.stdin.resume()
-  if (onLine === undefined) return void process.stdin.unref?.()
+  if (onLine === undefined) {
+    process.stdin.unref?.()
+    return
+  }
   let rest = ''
   process.stdin.setEncoding('utf8').on('data', (text: string) => {
     const lines = (rest + text).split('\n')

@@ -27,7 +27,9 @@ for (const platform of new Set([process.platform, 'darwin'])) {
       spawn('cat').once('spawn', () => console.log('started'))`
     const args = [...process.execArgv, '--input-type=module', '-e', program]
     const child = await createNodeProcesses().spawn({ command: process.execPath, args, label })
-    t.teardown(() => void child.kill('SIGKILL'))
+    t.teardown(() => {
+      child.kill('SIGKILL')
+    })
     t.equal(await new Promise((resolve) => (child.onLine = resolve)), 'started')
     t.same(
       listLabelled(platform).filter((one) => one.label === label),

@@ -1,6 +1,7 @@
 /** Reads the process table: from `/proc` on Linux (proc(5)), and through ps(1) elsewhere. */
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
+import { isDefined } from '../narrowing.ts'
 import type { ChildProcess, FoundProcess, LabelledProcess, ProcessExit } from '../processes.ts'
 
 /** Holds a process's label, in base64url because ps(1) separates variables by spaces. */
@@ -35,7 +36,8 @@ function readStat(pid: number): readonly string[] {
 
 /** The state is the main thread's. Files, locks and ports stay open until the last thread has exited. */
 function hasEnded(fields: readonly string[]): boolean {
-  const [state, threadCount] = [fields[0], Number(fields[17])]
+  const state = fields[0]
+  const threadCount = Number(fields[17])
   return state === 'Z' && threadCount <= 1
 }
 
@@ -53,27 +55,30 @@ function findByPs(pid: number): FoundProcess | undefined {
 /** Reads the environment with which each process started, which later changes do not affect. */
 export function listLabelled(platform: string = process.platform): readonly LabelledProcess[] {
   const pattern = new RegExp(`(?:^|${platform === 'linux' ? '\0' : ' '})${labelVariable}=([\\w-]+)`)
-  return (platform === 'linux' ? environmentsByProc() : environmentsByPs()).flatMap(([pid, environment]) => {
-    const encoded = pattern.exec(environment)?.[1]
-    return encoded === undefined ? [] : [{ pid, label: Buffer.from(encoded, 'base64url').toString() }]
-  })
+  return (platform === 'linux' ? environmentsByProc() : environmentsByPs())
+    .map(([pid, environment]) => {
+      const encoded = pattern.exec(environment)?.[1]
+      return encoded === undefined ? undefined : { pid, label: Buffer.from(encoded, 'base64url').toString() }
+    })
+    .filter(isDefined)
 }
 
-type Environments = readonly (readonly [pid: number, environment: string])[]
+type ProcessEnvironment = readonly [pid: number, environment: string]
 
-function environmentsByProc(): Environments {
+function environmentsByProc(): readonly ProcessEnvironment[] {
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
-    .flatMap((pid): Environments => {
+    .map((pid): ProcessEnvironment | undefined => {
       try {
-        return [[Number(pid), readFileSync(`/proc/${pid}/environ`, 'latin1')]]
+        return [Number(pid), readFileSync(`/proc/${pid}/environ`, 'latin1')]
       } catch {
-        return [] // it has exited, or belongs to another user
+        return undefined // it has exited, or belongs to another user
       }
     })
+    .filter(isDefined)
 }
 
-function environmentsByPs(): Environments {
+function environmentsByPs(): readonly ProcessEnvironment[] {
   const args = ['axeww', '-o', 'pid=', '-o', 'command=']
   const { stdout, error } = spawnSync('/bin/ps', args, { encoding: 'latin1', maxBuffer: Infinity })
   if (error !== undefined) throw error

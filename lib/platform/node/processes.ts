@@ -63,8 +63,9 @@ async function spawnChild(options: SpawnOptions): Promise<ChildProcess> {
     exited,
     kill: (signal) =>
       child.exitCode === null && child.signalCode === null && child.kill(signal as NodeJS.Signals), // unsafe: names are the OS's own
-    send: (text) =>
-      void (child.stdin && child.stdin.writableLength < outputBytesMax && child.stdin.write(text)),
+    send: (text) => {
+      if (child.stdin && child.stdin.writableLength < outputBytesMax) child.stdin.write(text)
+    },
     onLine: () => {},
   }
   for (const stream of ['stdout', 'stderr'] as const) {

@@ -14,5 +14,7 @@ export function onTerminalKeys(onKey: (key: string) => void): () => void {
   if (!stdin.isTTY) return () => {}
   const onData = (data: Buffer): void => data.toString().split('').forEach(onKey)
   stdin.setRawMode(true).on('data', onData)
-  return () => void stdin.off('data', onData).setRawMode(false).pause()
+  return () => {
+    stdin.off('data', onData).setRawMode(false).pause()
+  }
 }

@@ -14,7 +14,8 @@ const delayMs = 25
 /** `path` is `DIRECTORY/NAME.jsonl`, with the name of the process. The directory's parent must exist. */
 export function createFileRecorder(path: string): Recorder {
   const { dir: directory, name } = parse(path)
-  let [waiting, isBusy] = ['', false]
+  let waiting = ''
+  let isBusy = false
   const append = async (text: string): Promise<void> => {
     const found = await stat(path).catch(() => mkdir(directory).catch(() => undefined))
     if (!found || found.size + text.length <= recordBytesMax) return appendFile(path, text)
@@ -49,7 +50,9 @@ export function createFileRecorder(path: string): Recorder {
 function preciseWallClock(): () => number {
   let originMs = performance.timeOrigin
   return () => {
-    const [earliestMs, elapsedMs, latestMs] = [Date.now(), performance.now(), Date.now() + 1]
+    const earliestMs = Date.now()
+    const elapsedMs = performance.now()
+    const latestMs = Date.now() + 1
     // The origin moves when the wall clock steps or the machine sleeps.
     originMs = Math.min(Math.max(originMs, earliestMs - elapsedMs), latestMs - elapsedMs)
     return Math.round((originMs + elapsedMs) * 1000) / 1000

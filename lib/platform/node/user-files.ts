@@ -37,7 +37,8 @@ export function asUser<T>({ uid, gid }: UserIds, work: () => T): T {
   const { getegid, getgroups, setegid, seteuid, setgroups } = process
   if (!getegid || !getgroups || !setegid || !seteuid || !setgroups)
     throw new Error('this system has no user ids')
-  const [ownGid, ownGroups] = [getegid(), getgroups()]
+  const ownGid = getegid()
+  const ownGroups = getgroups()
   try {
     setgroups([gid])
     setegid(gid)

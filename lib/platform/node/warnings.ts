@@ -28,5 +28,10 @@ export function warnOfUnknownOptions<T extends object | undefined>(
 
 /** Where the package shows the progress of a long call. */
 export function standardError(): { readonly isTty: boolean; write(text: string): void } {
-  return { isTty: process.stderr.isTTY === true, write: (text) => void process.stderr.write(text) }
+  return {
+    isTty: process.stderr.isTTY === true,
+    write: (text) => {
+      process.stderr.write(text)
+    },
+  }
 }

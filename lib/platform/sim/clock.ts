@@ -30,7 +30,8 @@ export class SimClock {
 
   set rate(rate: number) {
     const { nowUs: trueUs, livenessUs } = this.#loop
-    const [localUs, localLivenessUs] = [this.#localUs('exact'), this.#localUs('liveness')]
+    const localUs = this.#localUs('exact')
+    const localLivenessUs = this.#localUs('liveness')
     this.#since = { trueUs, localUs, livenessUs, localLivenessUs }
     this.#rate = rate
   }

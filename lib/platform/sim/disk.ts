@@ -46,7 +46,8 @@ export class Inode {
 
   /** A durable copy. */
   copy(): Inode {
-    const [current, durable] = [this.read(), this.read()]
+    const current = this.read()
+    const durable = this.read()
     return Object.assign(new Inode(), this, { current, durable, pending: [] })
   }
 
@@ -227,7 +228,9 @@ export class SimDisk {
   }
 
   link(path: string, inode: Inode): void {
-    this.#change(parentOf(path), (names) => void names.set(path, inode))
+    this.#change(parentOf(path), (names) => {
+      names.set(path, inode)
+    })
   }
 
   /** Flips one bit in a file's durable and current contents. Returns a function that flips it back. */
@@ -376,7 +379,9 @@ export class SimDisk {
     this.#requestCount += 1
     const [leastUs, mostUs] = this.faults.syncUs
     const delayUs = leastUs + this.#random.int(Math.max(1, mostUs - leastUs))
-    const start = (): void => void this.#loop.schedule({ delayUs, label: 'disk sync', owner, run })
+    const start = (): void => {
+      this.#loop.schedule({ delayUs, label: 'disk sync', owner, run })
+    }
     if (this.#hangs > 0) this.#held.push(start)
     else start()
   }

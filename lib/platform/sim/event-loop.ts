@@ -233,7 +233,9 @@ export class EventLoop {
    * Stays awake for a while unless `response` settles, because a server may need heartbeats to produce it.
    */
   noteRequest(response: Promise<unknown>): void {
-    const end = (): void => void this.#requests.delete(response)
+    const end = (): void => {
+      this.#requests.delete(response)
+    }
     if (this.#requests.size === 0) this.#servingSinceUs = this.#nowUs
     this.#requests.add(response)
     response.then(end, end)

@@ -22,30 +22,20 @@ export class SimFiles {
 
   view(owner: EventOwner): Files {
     const disk = this.#disk.view(owner)
-    const change = (attempted: string, path: string, work: (resolved: string) => void): void => {
-      const resolved = this.#entryPath(path)
-      try {
-        work(resolved)
-      } catch (cause) {
-        throw cause instanceof FilesError
-          ? new FilesError({ code: cause.code, path, attempted, cause })
-          : cause
-      }
-      this.#changed(resolved)
-    }
+
     return {
       readText: (path) => decodeText(this.#file(path).read()),
       readBytes: (path, range) => this.#file(path).read(range?.position, range?.length),
       openForReading: (path) => opened(this.#file(path)),
       write: (path, content, { mode = 0o644, append, isDurable } = {}) =>
-        change('write', path, (resolved) => {
+        this.#change('write', path, (resolved) => {
           const bytes = typeof content === 'string' ? new TextEncoder().encode(content) : content
           const file = append && this.#disk.entry(resolved) && disk.open(this.#resolve(resolved))
           if (file) file.write(bytes, file.sizeBytes())
           else this.#disk.put(this.#placed(resolved), { type: 'file', mode, bytes, isDurable })
         }),
       makeDirectory: (path, { mode = 0o755 } = {}) =>
-        change('create directory', path, (resolved) => this.#makeDirectory(resolved, mode)),
+        this.#change('create directory', path, (resolved) => this.#makeDirectory(resolved, mode)),
       list: (path) => {
         if (this.#stat(this.#resolve(path))?.type === 'directory') return disk.list(this.#resolve(path))
         throw new FilesError({ code: 'ENOENT', path, attempted: 'list' })
@@ -53,7 +43,7 @@ export class SimFiles {
       stat: (path) => this.#stat(this.#entryPath(path)),
       exists: (path) => this.#stat(this.#resolve(path)) !== undefined,
       symlink: (target, path) =>
-        change('link', path, (resolved) =>
+        this.#change('link', path, (resolved) =>
           this.#disk.put(this.#placed(resolved), { type: 'symlink', mode: 0o777, target }),
         ),
       readLink: (path) => {
@@ -62,31 +52,50 @@ export class SimFiles {
         return target
       },
       link: (existing, path) =>
-        change('link', path, (resolved) => this.#disk.link(this.#placed(resolved), this.#file(existing))),
+        this.#change('link', path, (resolved) =>
+          this.#disk.link(this.#placed(resolved), this.#file(existing)),
+        ),
       rename: (from, to) => {
-        change(`rename to ${to}`, from, (resolved) =>
+        this.#change(`rename to ${to}`, from, (resolved) =>
           disk.rename(resolved, this.#placed(this.#entryPath(to))),
         )
         this.#changed(this.#entryPath(to))
       },
-      remove: (path) => change('remove', path, (found) => disk.exists(found) && disk.remove(found)),
+      remove: (path) => this.#change('remove', path, (found) => disk.exists(found) && disk.remove(found)),
       removeTree: (...parts) =>
-        change('remove', treePath(...parts), (found) => disk.exists(found) && disk.removeTree(found)),
+        this.#change('remove', treePath(...parts), (found) => disk.exists(found) && disk.removeTree(found)),
       chmod: (path, mode) => {
         const entry = this.#existing(path)
         if (entry) entry.mode = mode
       },
-      chown: (path) => void this.#existing(path),
+      chown: (path) => {
+        this.#existing(path)
+      },
       makeFifo: (path) =>
-        change('create fifo', path, (resolved) =>
+        this.#change('create fifo', path, (resolved) =>
           this.#disk.put(this.#placed(resolved), { type: 'other', mode: 0o600 }),
         ),
       watch: (path, onChange) => {
         const watcher = { path, owner, onChange }
         this.#watchers.add(watcher)
-        return { close: () => void this.#watchers.delete(watcher) }
+        return {
+          close: () => {
+            this.#watchers.delete(watcher)
+          },
+        }
       },
     }
+  }
+
+  /** Runs `work` on the resolved path, names the user's path in any error, and notifies the watchers. */
+  #change(attempted: string, path: string, work: (resolved: string) => void): void {
+    const resolved = this.#entryPath(path)
+    try {
+      work(resolved)
+    } catch (cause) {
+      throw cause instanceof FilesError ? new FilesError({ code: cause.code, path, attempted, cause }) : cause
+    }
+    this.#changed(resolved)
   }
 
   /** Follows symbolic links in every part of a path. */

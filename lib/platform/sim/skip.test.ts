@@ -12,7 +12,9 @@ async function quietWorld() {
   /** Returns the seconds at which a periodic timer fires. */
   const every = (clock: Clock, periodMs: number): readonly number[] => {
     const seconds: number[] = []
-    const arm = (): void => void clock.setTimer(periodMs, () => seconds.push(world.nowMs / 1000) && arm())
+    const arm = (): void => {
+      clock.setTimer(periodMs, () => seconds.push(world.nowMs / 1000) && arm())
+    }
     arm()
     return seconds
   }
@@ -21,7 +23,8 @@ async function quietWorld() {
 
 t.test('liveness time passes only after a fault', async (t) => {
   const { world, clock, every } = await quietWorld()
-  const [exact, heartbeats] = [every(clock, hourMs), every(livenessClock(clock), 40_000)]
+  const exact = every(clock, hourMs)
+  const heartbeats = every(livenessClock(clock), 40_000)
   await world.skip(2 * hourMs)
   t.same([exact, heartbeats], [[3700, 7300], []])
   world.network.links.cut('p', 'q')

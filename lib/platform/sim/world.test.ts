@@ -167,7 +167,9 @@ t.test('an error that an event throws is a violation that ends the run', async (
 t.test('a zero-delay timer loop fails the run and names the timer', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'p', machine: world.machine('m') }).platform
-  const again = (): void => void clock.setTimer(0, again)
+  const again = (): void => {
+    clock.setTimer(0, again)
+  }
   again()
   await t.rejects(world.run(10), { message: /virtual time is stuck at \d+ µs .* of p/ })
 })

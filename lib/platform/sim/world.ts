@@ -230,7 +230,9 @@ export class SimWorld {
   /** Awaits a promise while virtual time runs. @throws like `until` */
   async settle<T>(promise: Promise<T>, timeoutMs?: number, stepMs?: number): Promise<T> {
     let isSettled = false
-    const end = (): void => void (isSettled = true)
+    const end = (): void => {
+      isSettled = true
+    }
     promise.then(end, end)
     await this.until(() => isSettled, 'a promise', timeoutMs, stepMs)
     return promise

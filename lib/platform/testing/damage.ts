@@ -50,14 +50,16 @@ export function checkDamagedInput({ samples, parse, isRefusal, runs = 1_500 }: D
     fc.array(damage, { minLength: 1, maxLength: 3 }),
     (index, damages) => {
       const input = damages.reduce<Buffer>(damaged, Buffer.from(samples[index] ?? []))
-      const [cpu, bytesBefore] = [process.cpuUsage(), allocatedBytes()]
+      const cpu = process.cpuUsage()
+      const bytesBefore = allocatedBytes()
       try {
         parse(input)
       } catch (error) {
         if (!isRefusal(error)) throw error
         refused += 1
       }
-      const [cpuMs, growthBytes] = [process.cpuUsage(cpu).user / 1000, allocatedBytes() - bytesBefore]
+      const cpuMs = process.cpuUsage(cpu).user / 1000
+      const growthBytes = allocatedBytes() - bytesBefore
       if (cpuMs > cpuMsMax || growthBytes > growthBytesMax)
         throw new Error(`parsing ${input.length} bytes took ${cpuMs} ms of CPU time and ${growthBytes} bytes`)
     },

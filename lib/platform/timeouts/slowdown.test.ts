@@ -43,7 +43,9 @@ t.test(
     t.same(firedMs, [1000])
     start()
     machine.busyLoops = 120
-    const work = (): void => void clock.setTimer(10, work)
+    const work = (): void => {
+      clock.setTimer(10, work)
+    }
     work()
     await world.run(10_000)
     t.equal(firedMs.length, 1)

@@ -42,7 +42,8 @@ export class SlowdownMeter {
 
   at(nowMs: number): number {
     if (nowMs - this.#sampledMs >= sampleEveryMs) {
-      const [before, waits] = [this.#last ?? { count: 0, totalMs: 0 }, this.#read()]
+      const before = this.#last ?? { count: 0, totalMs: 0 }
+      const waits = this.#read()
       // One more in the divisor, so that a single long wait counts for half.
       const meanMs = (waits.totalMs - before.totalMs) / Math.max(1, waits.count - before.count + 1)
       this.#waitMs = Math.max(meanMs, this.#waitMs * 0.5 ** ((nowMs - this.#sampledMs) / halfLifeMs))

@@ -23,7 +23,7 @@ export function Calls({ player, scale }: LayerProps): VNode {
   const { trace, layout, step, known } = player
   const foundMs = trace.findings[step?.finding ?? 0]?.atMs
   const named = new Set([
-    ...trace.findings.flatMap(({ atMs, calls }) => (atMs === foundMs ? calls : [])),
+    ...trace.findings.filter(({ atMs }) => atMs === foundMs).flatMap(({ calls }) => calls),
     trace.linearization?.stuck,
   ])
   const visible: { readonly call: Call; readonly id: number; readonly y: number }[] = []
@@ -84,7 +84,8 @@ export function Calls({ player, scale }: LayerProps): VNode {
 function Points({ player: { points, layout, trace }, scale }: LayerProps): VNode {
   const placeOf = (call: number, atMs: number) => `${scale.x(atMs)} ${(layout.callLanes[call]?.y ?? 0) + 8}`
   const visible = points.filter(({ atMs }) => scale.shows(atMs))
-  const [last, stuck = -1] = [points.at(-1), trace.linearization?.stuck]
+  const last = points.at(-1)
+  const stuck = trace.linearization?.stuck ?? -1
   const stuckMs = trace.calls[stuck]?.returnMs
   return (
     <g class="points">

@@ -1,6 +1,7 @@
 /** The chart: one time axis for faults, failovers, lanes and latencies. It pans and zooms. */
 import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { isDefined } from '../../platform/narrowing.ts'
 import { isWithin, type Span } from '../trace.ts'
 import { type Lane, padded, ticksOf } from '../view.ts'
 import { duration, moment } from '../wording.ts'
@@ -30,7 +31,7 @@ export function Chart({ player }: { readonly player: PlayerState }): VNode {
   useLayoutEffect(() => hideOverprinted(box.current))
   const names = [
     ...layout.lanes.map((lane) => labelOf(lane)),
-    ...player.faults.flatMap(({ kind }) => kind ?? []),
+    ...player.faults.map(({ kind }) => kind).filter(isDefined),
   ]
   const nameLength = names.reduce((most, { length }) => Math.max(most, length), 8)
   const gutter =
@@ -149,7 +150,8 @@ function Background({ player, scale, height }: LayerProps & { readonly height: n
         )}
       </g>
       {times.map((atMs) => {
-        const [x, text] = [scale.x(atMs), moment(atMs, digits)]
+        const x = scale.x(atMs)
+        const text = moment(atMs, digits)
         return (
           <g class="tick">
             <path class="rule" d={`M${x} 2V${height}`} />
@@ -272,8 +274,12 @@ function useGestures({ player, scale }: LayerProps, gutter: number) {
   const timeOf = (event: MouseEvent & { readonly currentTarget: Element }) =>
     view.startMs + (event.clientX - event.currentTarget.getBoundingClientRect().left - gutter) * msPerPixel
   return {
-    onPointerDown: (event: PointerEvent) => void (drag.current = { x: event.clientX, view }),
-    onPointerLeave: () => void (drag.current = null),
+    onPointerDown: (event: PointerEvent) => {
+      drag.current = { x: event.clientX, view }
+    },
+    onPointerLeave: () => {
+      drag.current = null
+    },
     onPointerMove: ({ buttons, clientX }: PointerEvent) => {
       const from = drag.current
       if (buttons !== 1 || from === null || Math.abs(from.x - clientX) < 4) return

@@ -131,7 +131,8 @@ export function Arrows({ player, scale }: LayerProps): VNode {
     .sort((a, b) => rankOf(a) - rankOf(b))
     .map((arrow) => {
       const { sender, receiver, message, fate } = arrow
-      const [fromY, toY] = [yOf(sender.process), yOf(message.peer)]
+      const fromY = yOf(sender.process)
+      const toY = yOf(message.peer)
       if (fromY === undefined || toY === undefined) return null
       const { path, tip, x, y } = shapeOf(
         fate,

@@ -1,5 +1,6 @@
 /** The write of one step with what its author knew, and the objects involved as they were stored then. */
 import type { VNode } from 'preact'
+import { isDefined } from '../../platform/narrowing.ts'
 import type { WriteRequest } from '../events.ts'
 import { type Change, fieldsAfter, isUndelivered, partsOf, suspectOf } from '../objects.ts'
 import type { Step } from '../steps.ts'
@@ -39,7 +40,9 @@ export function Objects({
           </p>
           <Difference
             lines={write.fields.flatMap(([path, ...values]) =>
-              values.flatMap((value, at) => (value === null ? [] : `${'-+'[at]} ${path}: ${value}`)),
+              values
+                .map((value, at) => (value === null ? undefined : `${'-+'[at]} ${path}: ${value}`))
+                .filter(isDefined),
             )}
           />
           {write.request && <Request request={write.request} />}
@@ -113,9 +116,9 @@ function Request({ request }: { readonly request: WriteRequest }): VNode {
 function describeTerm(term: WriteRequest['term']): string {
   if (term === undefined) return 'none was sent with this request'
   // The id of a term is a UUID and the number that the lanes show.
-  const [carried, whenSent, whenApplied] = [term.carried, term.whenSent, term.whenApplied].map((id) =>
-    id.replace(/^(\w{8})-.*\.(\d+)$/, '$2 ($1)'),
-  )
+  const carried = term.carried.replace(/^(\w{8})-.*\.(\d+)$/, '$2 ($1)')
+  const whenSent = term.whenSent.replace(/^(\w{8})-.*\.(\d+)$/, '$2 ($1)')
+  const whenApplied = term.whenApplied.replace(/^(\w{8})-.*\.(\d+)$/, '$2 ($1)')
   if (carried === whenApplied) return `${carried}, which was current`
   return `${carried}, which ${carried === whenSent ? 'was current' : 'had ended'} when the request was sent. When it was applied, the Lease's term was ${whenApplied}.`
 }

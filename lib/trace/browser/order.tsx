@@ -12,11 +12,7 @@ export function Order({ player }: { readonly player: PlayerState }): VNode | nul
   } = player
   const [count, setCount] = useState(player.trace.events.length > 0 ? 2 : 8)
   if (linearization === undefined) return null
-  // The latest changes of the state matter most, however many other operations have followed them.
-  const changes = points.filter(({ isChange }) => isChange).slice(-2)
-  const shown = [
-    ...new Set([...changes.map((point) => points.indexOf(point)), ...[...points.keys()].slice(-count)]),
-  ].sort((a, b) => a - b)
+  const shown = shownIndexes(points, count)
   const operation = (id: number) => {
     const step = calls[id] && callStep(calls[id], id)
     return (
@@ -43,7 +39,8 @@ export function Order({ player }: { readonly player: PlayerState }): VNode | nul
             <td>{linearization.initialState}</td>
           </tr>
           {shown.map((index, at) => {
-            const [point, skipped] = [points[index], index - (shown[at - 1] ?? -1) - 1]
+            const point = points[index]
+            const skipped = index - (shown[at - 1] ?? -1) - 1
             return [
               skipped > 0 && (
                 <tr>
@@ -75,4 +72,11 @@ export function Order({ player }: { readonly player: PlayerState }): VNode | nul
       </table>
     </section>
   )
+}
+
+/** The last `count` operations, and the last two changes of the state however old they are. */
+function shownIndexes(points: PlayerState['points'], count: number): readonly number[] {
+  const indexes = [...points.keys()]
+  const changes = indexes.filter((index) => points[index]?.isChange).slice(-2)
+  return [...new Set([...changes, ...indexes.slice(-count)])].sort((a, b) => a - b)
 }

@@ -1,5 +1,6 @@
 /** The player's position and view, and everything that it derives from a trace. */
 import { useEffect, useMemo, useState } from 'preact/hooks'
+import { isDefined } from '../../platform/narrowing.ts'
 import { type Arrow, arrowsOf } from '../arrows.ts'
 import { type Period, periodsOf } from '../beliefs.ts'
 import { type Failover, failoversOf } from '../failovers.ts'
@@ -186,8 +187,9 @@ function findingView(scene: Scene, { atMs, finding = 0 }: Step): Span {
   const recent = allSteps
     .filter((step) => !step.isRoutine && step.atMs <= atMs)
     .slice(-6)
-    .flatMap(({ call }) => call ?? [])
-  const calls = [...own, ...recent].flatMap((id) => trace.calls[id]?.callMs ?? [])
+    .map(({ call }) => call)
+    .filter(isDefined)
+  const calls = [...own, ...recent].map((id) => trace.calls[id]?.callMs).filter(isDefined)
   const leadUp = allSteps.filter((step) => !step.isRoutine && step.atMs <= atMs).slice(-14)
   return calls.length > 0
     ? padded(spanOf([atMs, ...calls]), 0.2)

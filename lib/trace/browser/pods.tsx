@@ -1,5 +1,6 @@
 /** The state of each pod at one step, and the last lines that it had printed. */
 import type { VNode } from 'preact'
+import { isDefined } from '../../platform/narrowing.ts'
 import { readLine } from '../log-lines.ts'
 import { describePod, outagesOf } from '../pod-sentences.ts'
 import type { Step } from '../steps.ts'
@@ -10,7 +11,7 @@ const linesShown = 3
 
 export function Pods({ trace, step }: { readonly trace: Trace; readonly step: Step }): VNode | null {
   const past = trace.events.filter(({ atMs }) => atMs <= step.atMs)
-  const pods = new Map(past.flatMap((event) => (event.type === 'pod' ? [[event.process, event]] : [])))
+  const pods = new Map(past.filter((event) => event.type === 'pod').map((event) => [event.process, event]))
   if (pods.size === 0) return null
   const active = faultsOf(trace).filter(
     ({ startMs, endMs = Infinity }) => startMs <= step.atMs && step.atMs < endMs,
@@ -35,7 +36,8 @@ export function Pods({ trace, step }: { readonly trace: Trace; readonly step: St
               {describePod(pod)}
             </p>
             {past
-              .flatMap((event) => (event.type === 'log' && event.process === name ? event.text : []))
+              .map((event) => (event.type === 'log' && event.process === name ? event.text : undefined))
+              .filter(isDefined)
               .slice(-linesShown)
               .map((text) => (
                 <code class="hint">{readLine(text).text}</code>

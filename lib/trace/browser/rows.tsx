@@ -45,7 +45,9 @@ export function rowsOf({ player: { faults, failovers, lacks, known }, scale }: L
     ...(labelled.length > labelledRowsMax ? byKind(visible, scale) : labelled),
     ...subjects.map((subject) => ({
       name: subject === 'store' ? 'failover' : 'takeover',
-      bars: failovers.flatMap((one) => (one.subject === subject ? one.phases.map(phaseBar(subject)) : [])),
+      bars: failovers
+        .filter((one) => one.subject === subject)
+        .flatMap((one) => one.phases.map(phaseBar(subject))),
     })),
     ...packed(
       'diverged',

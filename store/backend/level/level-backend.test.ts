@@ -48,7 +48,8 @@ void t.test('a database whose creation was cut short by a power cut is created a
 })
 
 void t.test('a flush whose table lost its name in a power cut is undone, and loses nothing', async (t) => {
-  const [directory, cut] = [freshDirectory(), freshDirectory()]
+  const directory = freshDirectory()
+  const cut = freshDirectory()
   const backend = await createLevelHost({ directory, clock }).open('db-1', events)
   const checkpoint = promisify(backend.checkpoint.bind(backend))
   backend.write([{ key: key('a'), value: key('1') }])
@@ -180,7 +181,11 @@ void t.test('a backend that is closed on a full disk leaves no timer behind', as
   const timers = new Set<() => void>()
   const setTimer = (_delayMs: number, callback: () => void) => {
     timers.add(callback)
-    return { cancel: () => void timers.delete(callback) }
+    return {
+      cancel: () => {
+        timers.delete(callback)
+      },
+    }
   }
   const host = createLevelHost({
     directory: freshDirectory(),

@@ -4,6 +4,7 @@
  * ones.
  */
 import { type Clock, sleep } from '../../../lib/platform/clock.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Random } from '../../../lib/platform/random.ts'
 import { BackendError } from '../../errors.ts'
 import { fromKeyText, toKeyText } from '../../mvcc/key.ts'
@@ -228,10 +229,12 @@ class MemoryBackend implements Backend {
     const start = toKeyText(range.start)
     const end = toKeyText(range.end)
     const keys = [...this.#contents.keys()].filter((key) => key >= start && key < end).sort()
-    const entries = keys.flatMap((key): BackendEntry[] => {
-      const value = this.#contents.get(key)
-      return value === undefined ? [] : [[fromKeyText(key), value]]
-    })
+    const entries = keys
+      .map((key): BackendEntry | undefined => {
+        const value = this.#contents.get(key)
+        return value === undefined ? undefined : [fromKeyText(key), value]
+      })
+      .filter(isDefined)
     for (let i = 0; i < entries.length; i += 1000) yield entries.slice(i, i + 1000)
   }
 

@@ -66,7 +66,9 @@ export class EtcdEndpoint {
       },
       slowdown: () => platform.clock.slowdown(),
       // Ignore a failed ping, because the detector notices the missing response.
-      ping: () => void this.status(this.#stretchMs(deadlinesMs.call)).catch(() => {}),
+      ping: () => {
+        void this.status(this.#stretchMs(deadlinesMs.call)).catch(() => {})
+      },
       onSuspect: (silentMs) => this.#reset(`${this.name} has not responded for ${Math.round(silentMs)} ms`),
     })
   }

@@ -128,12 +128,14 @@ void t.test(
     const world = new EtcdWorld({ seed: 6n, members: 1 })
     await world.start()
     await world.put('k', 'v'.repeat(1_000_000))
-    const [still, slow] = [1, 2].map(() => {
+    const startBackedUpCall = () => {
       const call = world.at().stream(path)
       call.unsentBytes = 2 * 1024 * 1024
       call.onMessage(Empty.encode({}))
       return call
-    })
+    }
+    const still = startBackedUpCall()
+    const slow = startBackedUpCall()
     await world.cluster.world.run(50_000)
     t.equal(still?.status, undefined)
     if (slow) slow.unsentBytes -= 1000

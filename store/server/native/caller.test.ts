@@ -30,7 +30,9 @@ async function start(seed: bigint) {
 
 void t.test("the native protocol's user is the name in the client's certificate", async (t) => {
   const cluster = await start(1n)
-  const [joe, root, stranger] = ['joe', 'root', 'stranger'].map((name) => cluster.client(name))
+  const joe = cluster.client('joe')
+  const root = cluster.client('root')
+  const stranger = cluster.client('stranger')
   if (!joe || !root || !stranger) return
   const denied = { code: 'permission-denied' }
   t.ok((await cluster.settle(joe.txn(putOf('a', '1')))).succeeded)

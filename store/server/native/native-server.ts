@@ -15,7 +15,9 @@ export interface NativeServer {
 
 export function createNativeServer(options: Omit<SessionOptions, 'onEnd'>): NativeServer {
   const sessions = new Set<Session>()
-  const onEnd = (session: Session): void => void sessions.delete(session)
+  const onEnd = (session: Session): void => {
+    sessions.delete(session)
+  }
   options.service.replica.onClusterChange(() => {
     for (const session of sessions) session.sendLeader()
   })

@@ -105,7 +105,8 @@ export class Session {
 
   #flush(): void {
     if (this.#outgoing.length === 0 || this.#isEnded) return
-    const [messages, bytes] = [this.#outgoing, this.#outgoingBytes]
+    const messages = this.#outgoing
+    const bytes = this.#outgoingBytes
     this.#outgoing = []
     this.#outgoingBytes = 0
     const frame = encodeMessages(messages, bytes)

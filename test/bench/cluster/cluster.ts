@@ -95,7 +95,8 @@ async function measureUpstream(
     ],
   })
   const workload = new Workload(cluster, servers[0])
-  const [startMs, timeoutMs] = [performance.now(), startSecondsMax * 1000]
+  const startMs = performance.now()
+  const timeoutMs = startSecondsMax * 1000
   let fake: ChildProcess | undefined
   try {
     await plane.startAll(timeoutMs)

@@ -8,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { jsonMediaType } from '../../../lib/api/meta/codec.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { type E2eCluster, parsed } from '../../e2e/cluster.ts'
 import { cpuMicroseconds } from '../../../harness/real/children.ts'
@@ -100,7 +101,11 @@ export async function benchLifecycle(options: LifecycleBenchOptions): Promise<vo
         theirs,
         ours / theirs,
       ])
-      const column = (at: number) => values.flatMap((row) => row[at] ?? []).filter(Number.isFinite)
+      const column = (at: number) =>
+        values
+          .map((row) => row[at])
+          .filter(isDefined)
+          .filter(Number.isFinite)
       printRow([label, ...[0, 1, 2].map((at) => spread(column(at)))])
     }
     console.log()
@@ -164,7 +169,8 @@ async function startCost(started: Pick<E2eCluster, 'pids'>, ms: number): Promise
 async function compareStarts(start: (layout: Layout) => Promise<StartCost>): Promise<Figures> {
   // The first start after a build fills the code caches, which must not flatter the ratio.
   const minimal = await start(layouts.minimal)
-  const [plain, machines] = [await start(layouts.default), await start(layouts.machines)]
+  const plain = await start(layouts.default)
+  const machines = await start(layouts.machines)
   return {
     'up to Ready, ms': plain.ms,
     'up --minimal to Ready, ms': minimal.ms,

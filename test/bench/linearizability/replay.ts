@@ -5,7 +5,8 @@ import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { bin, printRow } from '../driver.ts'
 
-const [count, clients] = [1_000_000, 50]
+const count = 1_000_000
+const clients = 50
 const peakMiBMax = 1024
 const reportUsage = `process.on('exit', () => console.error(JSON.stringify(process.resourceUsage())))`
 
@@ -42,7 +43,8 @@ export function benchReplay(directory: string, only: RegExp): void {
     )
     if (status !== 0) throw new Error(`${label} exited with ${status}: ${stderr}`)
     const usage: NodeJS.ResourceUsage = JSON.parse(stderr.trim().split('\n').at(-1) ?? '')
-    const [cpuMs, peakMiB] = [(usage.userCPUTime + usage.systemCPUTime) / 1000, usage.maxRSS / 1024]
+    const cpuMs = (usage.userCPUTime + usage.systemCPUTime) / 1000
+    const peakMiB = usage.maxRSS / 1024
     if (peakMiB > peakMiBMax) process.exitCode = 1
     printRow([label, `${Math.round(cpuMs)} ms, ${Math.round(peakMiB)} MiB`, '', ''])
   }

@@ -54,7 +54,10 @@ export function ownMs({ ms, waitedMs }: Stall): number {
 
 /** For example `212 ms at 12:00:03.120: CPU 15, …`. */
 export function describeStall({ atMs, ms, ranMs, waitedMs, gcMs, pagesRead }: Stall): string {
-  const [all, ran, waited, gc] = [ms, ranMs, waitedMs, gcMs].map(Math.round)
+  const all = Math.round(ms)
+  const ran = Math.round(ranMs)
+  const waited = Math.round(waitedMs)
+  const gc = Math.round(gcMs)
   const at = new Date(atMs).toISOString().slice(11, 23)
   return `${all} ms at ${at}: CPU ${ran}, run queue ${waited}, GC ${gc}, major faults ${pagesRead}`
 }

@@ -183,7 +183,8 @@ const fanOutEvents = 20
 
 /** Measures the latency from a put to each of 1,000 watchers of its key. */
 export async function fanOut(subject: Subject): Promise<FanOut> {
-  const [writer, reader] = [await subject.connect(), await subject.connect()]
+  const writer = await subject.connect()
+  const reader = await subject.connect()
   const leader = await subject.cluster.leader()
   const latencies: number[] = []
   let startMs = 0

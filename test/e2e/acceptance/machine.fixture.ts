@@ -62,7 +62,10 @@ const server = createServer({ cert: certificate, key: privateKey }, (request, re
 })
 function respond({ url = '' }: IncomingMessage, response: ServerResponse): void {
   const digest = url === '/v2/node/manifests/1' ? manifest.digest : /sha256:\w+$/.exec(url)?.[0]
-  if (digest === undefined) return void response.writeHead(url === '/v2/' ? 200 : 404).end()
+  if (digest === undefined) {
+    response.writeHead(url === '/v2/' ? 200 : 404).end()
+    return
+  }
   const path = `layout/blobs/${digest.replace(':', '/')}`
   response.writeHead(200, {
     'content-type': digest === manifest.digest ? manifest.mediaType : 'application/octet-stream',

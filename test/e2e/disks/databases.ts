@@ -83,7 +83,8 @@ export function nats(replicaCount: number): Database {
 
 export function postgres(flags = ''): Database {
   const version = readdirSync('/usr/lib/postgresql').at(-1)
-  const [home, share] = [`/usr/lib/postgresql/${version}`, `/usr/share/postgresql/${version}`]
+  const home = `/usr/lib/postgresql/${version}`
+  const share = `/usr/share/postgresql/${version}`
   const files = [
     ...['bin/postgres', 'bin/initdb', 'lib/plpgsql.so', 'lib/dict_snowball.so'].map(
       (name) => `${home}/${name}`,

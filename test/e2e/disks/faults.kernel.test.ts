@@ -126,7 +126,9 @@ t.test('a node boots again after a power cut that fails halfway', { timeout }, a
   )
   const mountPoint = `${disksOf('n2')}/${defined(retained, 'the retained disk')}`
   execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', mountPoint])
-  t.teardown(() => void execFileSync('umount', [mountPoint]))
+  t.teardown(() => {
+    execFileSync('umount', [mountPoint])
+  })
   // Without this file, the supervisor would refuse the fault before the cut.
   writeFileSync(`${mountPoint}/ballast`, '')
   await t.rejects(cluster.faults.powerCut('node/n2'), /not on a loop device/)

@@ -20,7 +20,8 @@ t.teardown(() => cluster.close().then(() => rmSync(runsDir, { recursive: true })
 
 const entryPoints = [fileURLToPath(new URL('store-server.fixture.js', import.meta.url))]
 const program = buildSync({ entryPoints, bundle: true, platform: 'node', write: false }).outputFiles[0]?.text
-const [metadata, labels] = [{ name: 'db' }, { app: 'db' }]
+const metadata = { name: 'db' }
+const labels = { app: 'db' }
 const container = {
   name: 'db',
   image: 'skedia.local/node:1',

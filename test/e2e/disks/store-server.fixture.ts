@@ -36,7 +36,11 @@ const replica = new StoreReplica({
     if (!response.ok) throw new Error(await response.text())
     return JSON.parse(await response.text())
   },
-  defer: (work) => void setTimeout(() => void work().catch(() => {}), 400),
+  defer: (work) => {
+    setTimeout(() => {
+      void work().catch(() => {})
+    }, 400)
+  },
 })
 
 async function respond(path: string | undefined, body: string): Promise<unknown> {

@@ -6,6 +6,7 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { UserMachine } from '../host/user-machine.ts'
 
 const nodes = { a: 'n1', b: 'n1', c: 'n2' }
@@ -130,13 +131,15 @@ class Site {
   async untilSilent(silent: readonly string[], among: readonly string[] = links): Promise<void> {
     const sizes = new Map(among.map((link) => [link, this.#sizeOf(link)]))
     await this.#until(() =>
-      among.flatMap((link) => {
-        const text = this.#sizeOf(link) > 0 ? readFileSync(this.#pathOf(link), 'utf8') : ''
-        const last = text.slice(sizes.get(link)).split('\n').slice(-3, -1).join()
-        return (silent.includes(link) ? /timed out.*timed out/ : /^ok,ok$/).test(last)
-          ? []
-          : `${link}: ${last}`
-      }),
+      among
+        .map((link) => {
+          const text = this.#sizeOf(link) > 0 ? readFileSync(this.#pathOf(link), 'utf8') : ''
+          const last = text.slice(sizes.get(link)).split('\n').slice(-3, -1).join()
+          return (silent.includes(link) ? /timed out.*timed out/ : /^ok,ok$/).test(last)
+            ? undefined
+            : `${link}: ${last}`
+        })
+        .filter(isDefined),
     )
   }
 

@@ -82,7 +82,8 @@ void t.test('a pod leaves a frozen apiserver within 5 s', { timeout: 2 * testTim
       async () => (await cluster.status()).problems.length === 0,
     )
     await announce(other, `before-${frozen}`)
-    const [pid, startMs] = [defined(cluster.pids().get(frozen), frozen), clock.monotonicMs()]
+    const pid = defined(cluster.pids().get(frozen), frozen)
+    const startMs = clock.monotonicMs()
     process.kill(pid, 'SIGSTOP')
     await announce(other, `during-${frozen}`).finally(() => process.kill(pid, 'SIGCONT'))
     const tookMs = Math.round(clock.monotonicMs() - startMs)

@@ -18,11 +18,15 @@ export function outsideTarget(cluster: E2eCluster, supervisor: Target): Target {
       const isSame = () => cluster.pids().get(name) === pid
       if (kind === 'kill' && (name === 'supervisor' || name === 'watchdog')) {
         processes.kill(pid, 'SIGKILL')
-        return async () => void (await cluster.waitFor(`a new ${name}`, testTimeoutMs, async () => !isSame()))
+        return async () => {
+          await cluster.waitFor(`a new ${name}`, testTimeoutMs, async () => !isSame())
+        }
       }
       if (kind === 'pause') {
         processes.kill(pid, 'SIGSTOP')
-        return async () => void (isSame() && processes.kill(pid, 'SIGCONT'))
+        return async () => {
+          if (isSame()) processes.kill(pid, 'SIGCONT')
+        }
       }
       if (kind === 'hung-writes' || kind === 'full-disk') {
         const flag = `${cluster.dir}/run/${kind}.${pid}`
@@ -34,7 +38,9 @@ export function outsideTarget(cluster: E2eCluster, supervisor: Target): Target {
           String(execFileSync('prlimit', [`--pid=${pid}`, ...args])).trim()
         const before = prlimit('--nofile', '--output=SOFT', '--noheadings')
         prlimit('--nofile=3:')
-        return async () => void (isSame() && prlimit(`--nofile=${before}:`))
+        return async () => {
+          if (isSame()) prlimit(`--nofile=${before}:`)
+        }
       }
       return supervisor.inject(fault)
     },

@@ -45,7 +45,9 @@ void t.test('an image that does not fit is loaded once space has been freed, as 
   const images = `${dir}/images`
   mkdirSync(images, { recursive: true })
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', images])
-  t.teardown(() => void execFileSync('umount', [images]))
+  t.teardown(() => {
+    execFileSync('umount', [images])
+  })
   const file = { type: 'file', path: 'large', content: new Uint8Array(2 * mebibyte), mode: 0o644 } as const
   const image = { name: 'large.test/app:1', architecture: 'amd64', layers: [[file]], config: {} }
   await writeLayout(cluster.platform, `${scratch}/image`, [image])

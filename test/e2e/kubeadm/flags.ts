@@ -5,8 +5,12 @@
 export const ports = { client: 28_501, peer: 28_502, storeMetrics: 28_503, api: 28_504 }
 
 export function kubeadmFlags(pki: string) {
-  const [ca, cert, key, conf] = ['ca.crt', 'tls.crt', 'tls.key', 'admin.conf'].map((name) => `${pki}/${name}`)
-  const [client, peer] = [ports.client, ports.peer].map((port) => `https://127.0.0.1:${port}`)
+  const ca = `${pki}/ca.crt`
+  const cert = `${pki}/tls.crt`
+  const key = `${pki}/tls.key`
+  const conf = `${pki}/admin.conf`
+  const client = `https://127.0.0.1:${ports.client}`
+  const peer = `https://127.0.0.1:${ports.peer}`
   const scheduler = `--authentication-kubeconfig=${conf} --authorization-kubeconfig=${conf}
     --bind-address=127.0.0.1 --kubeconfig=${conf} --leader-elect=true`
   return {

@@ -13,9 +13,12 @@ import { kubeadmFlags, ports } from './flags.ts'
 
 t.setTimeout(testTimeoutMs)
 
-const [managerPort, schedulerPort, standbyPort, proxyPort, proxyHealthPort, kubeletPort] = [
-  28_510, 28_511, 28_512, 28_513, 28_514, 28_515,
-]
+const managerPort = 28_510
+const schedulerPort = 28_511
+const standbyPort = 28_512
+const proxyPort = 28_513
+const proxyHealthPort = 28_514
+const kubeletPort = 28_515
 const ca = await createCa({ commonName: 'kubernetes' })
 const pair = await issueCertificate(ca, {
   commonName: 'admin',

@@ -26,7 +26,8 @@ const steps: Readonly<Record<string, (dir: string, isClosing: boolean) => boolea
 
 export async function checkKilledRuns(t: Test, options: ClusterOptions): Promise<void> {
   const root = mkdtempSync(`${tmpdir()}/skedia-killed-`)
-  const [temporary, index] = [`${root}/tmp`, `${root}/state/skedia/elsewhere`]
+  const temporary = `${root}/tmp`
+  const index = `${root}/state/skedia/elsewhere`
   mkdirSync(temporary)
   const program = `
     const { startCluster } = await import('skedia')

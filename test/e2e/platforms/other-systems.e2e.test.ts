@@ -28,7 +28,8 @@ const pretending = (system: string) =>
     NODE_OPTIONS: `--import=${new URL('./pretend.fixture.js', import.meta.url).href}`,
     SKEDIA_PRETEND: system,
   })
-const [mac, windows] = [pretending('darwin'), pretending('win32')]
+const mac = pretending('darwin')
+const windows = pretending('win32')
 const limits = { timeout: testTimeoutMs }
 
 t.setTimeout(2 * testTimeoutMs)

@@ -80,7 +80,9 @@ async function restart(site: Site, names: readonly string[], hasApi: boolean): P
 
 /** The proxy has never seen the policy that selects one of the two pods. */
 async function startPodsWithoutProxy(site: Site, node: string): Promise<void> {
-  const [proxy, free, jailed] = [node.replace('n', 'p'), `free-${nowMs()}`, `jailed-${nowMs()}`]
+  const proxy = node.replace('n', 'p')
+  const free = `free-${nowMs()}`
+  const jailed = `jailed-${nowMs()}`
   const to = defined(site.oracle.running('agent')[0]?.addresses[0], 'an agent')
   await site.skedia(`kill --no-measure ${proxy}`)
   await site.apply([

@@ -81,7 +81,8 @@ function repeatsLostConnection(history: History, probe: Probe, sample: Sample): 
 export function judge(history: History, probe: Probe, sample: Sample, previous?: Sample): string | undefined {
   if (probe.isForbidden) return undefined // The receiver is the witness, because a datagram needs no answer.
   const view = new View(history, probe, sample)
-  const [pod, before] = [sample, previous].map((one) => history.pods.get(one?.answer ?? ''))
+  const pod = history.pods.get(sample?.answer ?? '')
+  const before = history.pods.get(previous?.answer ?? '')
   if (sample.answer !== undefined && !(pod && isInScope(probe, pod))) return 'the wrong pod answered'
   const flowsPod = probe.flow === 'open' ? before : undefined
   const sinceMs = (before && previous?.startMs) ?? sample.startMs

@@ -2,6 +2,7 @@
 import type { EndpointSlice } from '../../../lib/api/types.ts'
 import { defined } from '../../../lib/platform/assert.ts'
 import type { Files } from '../../../lib/platform/files.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { machineMs } from '../../../lib/platform/node/clock.ts'
 import {
   connectionKey,
@@ -61,7 +62,8 @@ export class Oracle {
   /** Reads what the agents have written since the last call. */
   collect(): void {
     for (const name of this.#files.list(this.#directory).filter((one) => one.endsWith('.log'))) {
-      const [path, position] = [`${this.#directory}/${name}`, this.#offsets.get(name) ?? 0]
+      const path = `${this.#directory}/${name}`
+      const position = this.#offsets.get(name) ?? 0
       const length = (this.#files.stat(path)?.sizeBytes ?? 0) - position
       if (length === 0) continue
       const bytes = Buffer.from(this.#files.readBytes(path, { position, length }))
@@ -94,12 +96,14 @@ export class Oracle {
   /** The probes that have not had their normal result since `sinceMs`. No client can thus stop unnoticed. */
   unsettled(sinceMs: number, hasPolicies = true): readonly string[] {
     const pods = this.running()
-    return this.#current.flatMap((probe) => {
-      if (!pods.some((pod) => isInScope(probe, pod))) return []
-      const { startMs = 0, answer, error } = this.#latest.get(probe.id) ?? {}
-      const isNormal = (answer === undefined) === (hasPolicies && probe.isForbidden === true)
-      return startMs > sinceMs && isNormal ? [] : `${probe.id}: ${answer ?? error}`
-    })
+    return this.#current
+      .map((probe) => {
+        if (!pods.some((pod) => isInScope(probe, pod))) return undefined
+        const { startMs = 0, answer, error } = this.#latest.get(probe.id) ?? {}
+        const isNormal = (answer === undefined) === (hasPolicies && probe.isForbidden === true)
+        return startMs > sinceMs && isNormal ? undefined : `${probe.id}: ${answer ?? error}`
+      })
+      .filter(isDefined)
   }
 
   /**
@@ -140,17 +144,19 @@ export class Oracle {
     const { pods } = this.history
     switch (record.kind) {
       case 'started':
-        return void pods.set(record.id, {
+        pods.set(record.id, {
           ...record,
           addresses: record.addresses.split(','),
           endedMs: never,
           withdrawnMs: never,
         })
+        return
       case 'ended':
         defined(pods.get(record.id), 'a pod that has started').endedMs = record.atMs
         return
       case 'received':
-        return void this.received.push(record)
+        this.received.push(record)
+        return
       case 'sample': {
         const previous = record.isFirst ? undefined : this.#latest.get(record.probe)
         this.#unjudged.push({ sample: record, previous })

@@ -1,5 +1,6 @@
 /** Lists every way into the pods that run, for each client. Pure. */
 import type { Service } from '../../../lib/api/persisted.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { PodRun } from './model.ts'
 import type { Probe } from './records.ts'
 import { hostPorts, podPorts, protocols } from './workload.ts'
@@ -21,9 +22,8 @@ type Path = Omit<Probe, 'id' | 'host' | 'port' | 'family' | 'protocol' | 'flow'>
 const headlessName = 'headless.default.svc.cluster.local.'
 
 export function probesOf(layout: Layout): readonly Probe[] {
-  const [agents = [], servers = []] = ['agent', 'server'].map((app) =>
-    layout.pods.filter((pod) => pod.app === app),
-  )
+  const agents = layout.pods.filter((pod) => pod.app === 'agent')
+  const servers = layout.pods.filter((pod) => pod.app === 'server')
   const direct = (client: PodRun, pod: PodRun | undefined, port: number): readonly Path[] => {
     if (pod === undefined || pod === client) return []
     const common = { client: client.id, via: client.node, isForbidden: port !== podPorts.open }
@@ -66,7 +66,7 @@ function pathsOf(layout: Layout, { metadata, spec, status }: Service, agents: re
     scope: { app: 'server' },
   }
   const nodePorts = (spec?.ports ?? []).map(({ nodePort = 0 }) => nodePort)
-  const balancers = (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? [])
+  const balancers = (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip).filter(isDefined)
   const through = (node: string, policy?: string) => {
     return { ...common, via: node, scope: { app: 'server', ...(policy === 'Local' && { node }) } }
   }

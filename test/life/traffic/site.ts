@@ -140,7 +140,9 @@ export class Site {
   async settle(hasPolicies = true): Promise<void> {
     const wanted = Object.entries({ server: replicas, ingress: 1, agent: this.network.nodes.length })
     await this.until(() =>
-      wanted.flatMap(([app, count]) => (this.oracle.running(app).length === count ? [] : `${count} ${app}s`)),
+      wanted
+        .filter(([app, count]) => this.oracle.running(app).length !== count)
+        .map(([app, count]) => `${count} ${app}s`),
     )
     const sinceMs = nowMs()
     await this.until(() => this.oracle.unsettled(sinceMs, hasPolicies))
@@ -167,7 +169,8 @@ export class Site {
     const servers = [`https://127.0.0.1:${this.cluster.basePort}`]
     this.#api = createApiClient(platform, { servers, http, userAgent: 'traffic' })
     const informers = createInformers(platform, this.#api, this.#tasks)
-    const [ofServices, ofSlices] = [informers.for(services).orEmpty, informers.for(endpointSlices).orEmpty]
+    const ofServices = informers.for(services).orEmpty
+    const ofSlices = informers.for(endpointSlices).orEmpty
     const note = (): void => oracle.noteSlices(ofSlices.list())
     ofSlices.onChange({ add: note, update: note, delete: note })
     informers.start()
@@ -196,7 +199,8 @@ export class Site {
     const client = api.resource(pods, 'default')
     const nodes = this.network.nodes.map(({ node }) => node)
     for (let count = 0; ; count += 1) {
-      const [name, node = ''] = [`visitor-${count}`, nodes[count % nodes.length]]
+      const name = `visitor-${count}`
+      const node = nodes[count % nodes.length] ?? ''
       const to = this.oracle.running('agent')[0]?.addresses[0]
       try {
         const { items } = await client.list({ labelSelector: 'app=visitor', signal })

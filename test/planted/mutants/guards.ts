@@ -47,7 +47,8 @@ export function guardsOf(path: string, source: string): readonly Guard[] {
   const counts = new Map<string, number>()
   const visit = (node: ts.Node): void => {
     if (ts.isIfStatement(node)) {
-      const [start, end] = [node.expression.getStart(file), node.expression.end]
+      const start = node.expression.getStart(file)
+      const end = node.expression.end
       const text = source.slice(start, end).replaceAll(/\s+/g, ' ')
       const count = (counts.get(text) ?? 0) + 1
       counts.set(text, count)

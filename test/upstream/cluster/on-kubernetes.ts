@@ -85,7 +85,8 @@ async function startTicks({ clock }: Platform, client: ApiClient): Promise<() =>
   await client
     .resource(kind, 'default')
     .create(edited(sampleOf(kind, 'probe', 'shared'), { 'spec.replicas': 0 }))
-  const [sets, podClient] = [client.resource(replicaSets, 'default'), client.resource(pods, 'default')]
+  const sets = client.resource(replicaSets, 'default')
+  const podClient = client.resource(pods, 'default')
   let count = 0
   let current: Promise<void> | undefined
   const probe = async (signal: AbortSignal) => {

@@ -40,7 +40,8 @@ async function playBatch(scenarios: readonly Scenario[], seed: bigint): Promise<
     isEager: false,
   })
   const play = async () => {
-    const [user, scheduler] = [place('user'), place('s1')]
+    const user = place('user')
+    const scheduler = place('s1')
     const client = simApiClient(user, adminIdentity, 'scenario')
     await createSharedObjects(client)
     await startSimControllers(place('c1'), {

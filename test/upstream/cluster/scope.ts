@@ -8,6 +8,7 @@ import type { KubeObject } from '../../../lib/api/kind.ts'
 import { fieldOf, isArray, isObject, trusted } from '../../../lib/api/meta/json.ts'
 import type { Persisted } from '../../../lib/api/persisted.ts'
 import type { Event } from '../../../lib/api/types.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Snapshot } from './transcript.ts'
 
 export type Stored = Persisted<KubeObject>
@@ -144,12 +145,14 @@ export class Scope {
     const { generation } = object.metadata
     const fields =
       this.#fields.get(object) ??
-      this.#flatten(object, '').flatMap(([path, value]): Field[] => {
-        if (path === 'metadata.generation' && rewrittenKinds.has(object.kind)) return []
-        if (path === 'status.observedGeneration')
-          return [[path, value === String(generation) ? 'current' : 'stale']]
-        return [[this.#abstract(path.includes('.') ? path : `object.${path}`), value]]
-      })
+      this.#flatten(object, '')
+        .map(([path, value]): Field | undefined => {
+          if (path === 'metadata.generation' && rewrittenKinds.has(object.kind)) return undefined
+          if (path === 'status.observedGeneration')
+            return [path, value === String(generation) ? 'current' : 'stale']
+          return [this.#abstract(path.includes('.') ? path : `object.${path}`), value]
+        })
+        .filter(isDefined)
     this.#fields.set(object, fields)
     return fields
   }
@@ -179,10 +182,11 @@ export class Scope {
     if (!isObject(value)) return value === '' ? '""' : this.#abstract(String(value))
     const entries = Object.keys(value)
       .sort()
-      .flatMap((key) => {
+      .map((key) => {
         const text = this.#render(value[key], key)
-        return text === '' ? [] : [`${this.#abstract(key)}: ${text}`]
+        return text === '' ? undefined : `${this.#abstract(key)}: ${text}`
       })
+      .filter(isDefined)
     return entries.length === 0 ? '' : `{${entries.join(', ')}}`
   }
 

@@ -1,5 +1,6 @@
 /** Finds the scenarios on which Skedia differs from Kubernetes, and shrinks them. */
 import { defined } from '../../../lib/platform/assert.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { deliberate, unexplained } from './deliberate.ts'
 import { playOnKubernetes } from './on-kubernetes.ts'
 import { playOnSkedia } from './on-skedia.ts'
@@ -31,10 +32,11 @@ export async function findDifferences(scenarios: readonly Scenario[]): Promise<r
     suspects.map(({ upstream }) => upstream),
     runCount - 1,
   )
-  return suspects.flatMap(
-    ({ upstream, skedia }, index) =>
-      findingOf(mergeRuns(upstream, defined(repeats[index], upstream.title)), skedia) ?? [],
-  )
+  return suspects
+    .map(({ upstream, skedia }, index) =>
+      findingOf(mergeRuns(upstream, defined(repeats[index], upstream.title)), skedia),
+    )
+    .filter(isDefined)
 }
 
 export function findingOf(upstream: Transcript, skedia: Transcript, rules = deliberate): Finding | undefined {
@@ -59,9 +61,11 @@ export async function shrink(
 ): Promise<readonly Finding[]> {
   if (findings.length === 0) return []
   const candidates = findings.flatMap(({ title, steps }) =>
-    steps.flatMap((step, index) =>
-      step.startsWith('wait') ? [] : [{ title, steps: steps.toSpliced(index, 1) }],
-    ),
+    steps
+      .map((step, index) =>
+        step.startsWith('wait') ? undefined : { title, steps: steps.toSpliced(index, 1) },
+      )
+      .filter(isDefined),
   )
   const found = await find(candidates)
   const smallerThan = ({ title, differences }: Finding) =>
@@ -70,10 +74,7 @@ export async function shrink(
     )
   return [
     ...findings.filter((one) => !smallerThan(one)),
-    ...(await shrink(
-      findings.flatMap((one) => smallerThan(one) ?? []),
-      find,
-    )),
+    ...(await shrink(findings.map((one) => smallerThan(one)).filter(isDefined), find)),
   ]
 }
 

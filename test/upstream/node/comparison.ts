@@ -5,6 +5,7 @@ import { basename } from 'node:path'
 import { execPath } from 'node:process'
 import { promisify } from 'node:util'
 import { defined } from '../../../lib/platform/assert.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { createNodeFiles } from '../../../lib/platform/node/files.ts'
 import { isolatedArguments, runAddress } from '../../conformance/isolation.ts'
 import { recordedVersion } from '../cluster/control-plane.ts'
@@ -49,7 +50,7 @@ export async function recordNode(wanted: readonly string[]): Promise<void> {
 
 export async function searchNode(seed: number, count: number): Promise<readonly Finding[]> {
   const pairs = await replay(await record(generateScenarios(seed, count)))
-  return pairs.flatMap((pair) => findingOf(...pair, deliberate) ?? [])
+  return pairs.map((pair) => findingOf(...pair, deliberate)).filter(isDefined)
 }
 
 type Pair = readonly [Transcript, Transcript]

@@ -68,9 +68,9 @@ export function outputFields(part: string, output: string): readonly Field[] {
 }
 
 function flattened(part: string, values: object): readonly Field[] {
-  return Object.entries(values).flatMap(([name, value]) =>
-    render(value) === '' ? [] : [[`${part}.${name}`, render(value)] as const],
-  )
+  return Object.entries(values)
+    .filter(([, value]) => render(value) !== '')
+    .map(([name, value]) => [`${part}.${name}`, render(value)] as const)
 }
 
 /** Returns '' for null and for an empty list or map. Runs of one character are counted. */

@@ -132,7 +132,8 @@ async function playAll(scenarios: readonly Transcript[]): Promise<readonly Trans
   const tasks = new TaskGroup((error) => platform.fatal(error))
   parts.push(client, tasks)
   const informers = createInformers(platform, client, tasks)
-  const [allPods, allEvents] = [informers.for(pods).orEmpty, informers.for(events).orEmpty]
+  const allPods = informers.for(pods).orEmpty
+  const allEvents = informers.for(events).orEmpty
   informers.start()
   const observe = (namespace: string) => {
     const [pod] = allPods.list(namespace)

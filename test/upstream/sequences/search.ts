@@ -94,14 +94,16 @@ function compare(
 ): Difference | undefined {
   const { kind } = targetOf(subject).object
   for (const [index, step] of steps.entries()) {
-    const [wanted, found] = [upstream[index], skedia[index]]
+    const wanted = upstream[index]
+    const found = skedia[index]
     if (!wanted || !found) break
     // How far a refused request gets through admission has no effect.
     const isRefused = [upstream, skedia].some((all) => !all[index - 1]?.observation['code']?.startsWith('2'))
     if (step.verb === 'reviews' && isRefused) continue
     const all = differingPaths(wanted.observation, found.observation)
     const upstreamHasManagers = Object.keys(wanted.observation).some((path) => path.includes('managedFields'))
-    const [wantedBefore, foundBefore] = [objectBefore(upstream, index), objectBefore(skedia, index)]
+    const wantedBefore = objectBefore(upstream, index)
+    const foundBefore = objectBefore(skedia, index)
     const facts = {
       kind,
       step,

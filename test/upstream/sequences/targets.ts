@@ -5,6 +5,7 @@ import type { KubeObject } from '../../../lib/api/kind.ts'
 import { hashOf } from '../../../lib/api/meta/hash.ts'
 import { apiVersionOf } from '../../../lib/api/meta/owner.ts'
 import type { TypeSchema } from '../../../lib/api/meta/schema.ts'
+import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { subjectsOf, topics } from '../subjects.ts'
 import type { CustomSubject, Sequence } from './sequence.ts'
 
@@ -24,9 +25,9 @@ const excludedKinds =
 export const builtInTargets: ReadonlyMap<string, Target> = new Map(
   topics()
     .flatMap((topic) => subjectsOf(topic))
-    .flatMap(({ name, object, since }): [string, Target][] => {
+    .map(({ name, object, since }): [string, Target] | undefined => {
       const kind = catalog.find((one) => one.kind === object.kind && apiVersionOf(one) === object.apiVersion)
-      if (!kind || kind.isAction || excludedKinds.test(kind.kind)) return []
+      if (!kind || kind.isAction || excludedKinds.test(kind.kind)) return undefined
       const root = kind.group === '' ? '/api/v1' : `/apis/${object.apiVersion}`
       const target: Target = {
         since,
@@ -35,8 +36,9 @@ export const builtInTargets: ReadonlyMap<string, Target> = new Map(
         type: { kind: 'struct', name: kind.definition },
         prerequisite: { collection: '/api/v1/namespaces', object: { metadata: { name } } },
       }
-      return [[name, target]]
-    }),
+      return [name, target]
+    })
+    .filter(isDefined),
 )
 
 export function targetOf(subject: Sequence['subject']): Target {

@@ -3,6 +3,7 @@ import type { KubeObject } from '../../../../lib/api/kind.ts'
 import type { Deployment } from '../../../../lib/api/types.ts'
 import { messageOf } from '../../../../lib/platform/assert.ts'
 import { sleep, withDeadline } from '../../../../lib/platform/clock.ts'
+import { isDefined } from '../../../../lib/platform/narrowing.ts'
 import { machineMs } from '../../../../lib/platform/node/clock.ts'
 import type { Platform } from '../../../../lib/platform/platform.ts'
 import type { TimelineEvents } from '../../../../lib/platform/instrumentation/timeline.ts'
@@ -79,7 +80,8 @@ export async function measureWrites(
 /** Applies a Deployment of one pod. If the pod does not become ready, the profile shows how far it came. */
 export async function followDeployment(run: LatencyRun, api: LoadApi): Promise<DeploymentProfile> {
   const path = `/apis/apps/v1/namespaces/${api.namespace}/deployments`
-  let [startMs, readyMs] = [0, 0]
+  let startMs = 0
+  let readyMs = 0
   const watch = await api.watch<Deployment>(path, ({ status }) => {
     if (status?.readyReplicas) readyMs ||= machineMs()
   })
@@ -104,7 +106,9 @@ export async function followDeployment(run: LatencyRun, api: LoadApi): Promise<D
     { name: 'pod bound', atMs: endOf(/\/binding$/) },
     { name: 'pod ready', atMs: readyMs && endOf(/\/pods\/.*\/status$/) },
     { name: 'Deployment ready', atMs: readyMs },
-  ].flatMap(({ name, atMs }) => (atMs ? { name, afterMs: atMs - startMs } : []))
+  ]
+    .map(({ name, atMs }) => (atMs ? { name, afterMs: atMs - startMs } : undefined))
+    .filter(isDefined)
   const whole = { process: 'client', name: 'apply until ready', subject: `${api.namespace}/web`, startMs }
   return {
     milestones,

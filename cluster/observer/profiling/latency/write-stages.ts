@@ -7,6 +7,7 @@
  * Each stage begins where the one before it ends, so the stages of a write add up to its duration.
  */
 import type { Mark, RequestStage, TimelineEvents } from '../../../../lib/platform/instrumentation/timeline.ts'
+import { isDefined } from '../../../../lib/platform/narrowing.ts'
 
 /** The stages of a write, in order. If the store was not recorded, `store` replaces the four after it. */
 export const stages = [
@@ -68,9 +69,9 @@ export function traceWrites(
     for (const mark of marks)
       if (mark.name === 'received') requests.set(mark.id, [mark])
       else requests.get(mark.id)?.push(mark)
-    return [...requests].flatMap(
-      ([id, own]) => traceWrite(apiserver, own, clients.get(`${id}`), members) ?? [],
-    )
+    return [...requests]
+      .map(([id, own]) => traceWrite(apiserver, own, clients.get(`${id}`), members))
+      .filter(isDefined)
   })
 }
 
@@ -84,7 +85,8 @@ function traceWrite(
   const stored = laps.find(({ name, value }) => name === 'store' && value !== undefined)
   if (!received || !stored || responded?.name !== 'responded') return undefined
   const inStore = storeStages(members, Number(stored.value))
-  const [startMs, endMs] = [client?.sentMs ?? received.atMs, client?.respondedMs ?? responded.atMs]
+  const startMs = client?.sentMs ?? received.atMs
+  const endMs = client?.respondedMs ?? responded.atMs
   const boundaries: readonly Boundary[] = [
     ...(client ? [{ stage: 'request', process, endMs: received.atMs } as const] : []),
     ...laps
@@ -113,11 +115,13 @@ function traceWrite(
 
 function storeStages(members: readonly MemberLog[], revision: number): readonly Boundary[] | undefined {
   const [entry] = members
-    .flatMap((member) => member.entryOf(revision) ?? [])
+    .map((member) => member.entryOf(revision))
+    .filter(isDefined)
     .sort((a, b) => a.index - b.index)
   if (entry === undefined) return undefined
   const [lastSync] = members
-    .flatMap((member) => member.syncOf(entry.index) ?? [])
+    .map((member) => member.syncOf(entry.index))
+    .filter(isDefined)
     .filter(({ endMs }) => endMs <= entry.committedMs)
     .sort((a, b) => b.endMs - a.endMs)
   const { process } = entry
@@ -160,10 +164,8 @@ class MemberLog {
   entryOf(revision: number) {
     const applied = this.#first('applied', 'value', revision)
     const index = Number(applied?.id)
-    const [proposed, committed] = [
-      this.#first('proposed', 'id', index),
-      this.#first('committed', 'id', index),
-    ]
+    const proposed = this.#first('proposed', 'id', index)
+    const committed = this.#first('committed', 'id', index)
     if (!applied || !committed || proposed?.id !== index) return undefined
     const times = { proposedMs: proposed.atMs, committedMs: committed.atMs, appliedMs: applied.atMs }
     return { process: this.#process, index, ...times }
@@ -178,7 +180,8 @@ class MemberLog {
   /** The first mark whose `field` is at least `least`. */
   #first(name: Mark['name'], field: 'id' | 'value', least: number): Mark | undefined {
     const marks = this.#byName.get(name) ?? []
-    let [low, high] = [0, marks.length]
+    let low = 0
+    let high = marks.length
     while (low < high) {
       const middle = (low + high) >> 1
       if (Number(marks[middle]?.[field]) < least) low = middle + 1

@@ -134,7 +134,7 @@ export class Races {
     const waiting = (this.#beforeCommit ??= new Map())
     const send = store.txn.bind(store)
     store.txn = async (request, options) => {
-      const keys = request.success.flatMap((each) => ('key' in each ? text.decode(each.key) : []))
+      const keys = request.success.filter((each) => 'key' in each).map((each) => text.decode(each.key))
       const [prefix, meanwhile] =
         [...waiting].find(([each]) => keys.some((key) => key.startsWith(each))) ?? []
       if (!meanwhile) return send(request, options)
@@ -339,7 +339,9 @@ export class Races {
   async #depose(name: string): Promise<void> {
     const { world, slots, roles } = this.#simulation
     const leaders = (): readonly string[] => roles.get('lease-holders')?.() ?? []
-    const [before, slot, startMs] = [leaders(), slots.get(name), world.nowMs]
+    const before = leaders()
+    const slot = slots.get(name)
+    const startMs = world.nowMs
     if (!before.includes(name) || !this.#options.faults.isActive('race')) return
     const how = pick(this.#random, ['stop', 'stop', 'kill', 'pause'] as const)
     world.log('world', 'race', `${how} ${name}`)

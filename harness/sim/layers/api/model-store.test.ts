@@ -108,7 +108,7 @@ async function transcriptOf(
       return {
         succeeded,
         after,
-        found: results.flatMap((result) => (result.type === 'range' ? result.kvs.map(show) : [])),
+        found: results.filter((result) => result.type === 'range').flatMap((result) => result.kvs.map(show)),
       }
     }
     const outcome = await perform().catch((error: unknown) =>

@@ -126,7 +126,8 @@ export class Cluster {
     for (const name of [...candidateNames, ...planeNames.nodes]) this.#simulation.slots.get(name)?.start()
     this.#playback.start(faultsEndMs)
     const { changes } = this.#options.objects
-    let [next, count] = [changes.length, 0]
+    let next = changes.length
+    let count = 0
     this.#options.objects.onChange((change) => {
       // Count significant changes only in a long log. Judging one is costly, and most runs stay far below the
       // limit.

@@ -76,10 +76,11 @@ export class Containers {
               .map((each) => `${metadata.name}/${each.name}/${each.containerID?.replace('skedia://', '')}`)
           : []
       })
-      const [found, expected] = [
-        running.map((each) => `${each.podName}/${each.containerName}/${each.id}`),
-        reported,
-      ].map((names) => names.sort().join(' '))
+      const found = running
+        .map((each) => `${each.podName}/${each.containerName}/${each.id}`)
+        .sort()
+        .join(' ')
+      const expected = reported.sort().join(' ')
       if (found !== expected) return `${name} runs [${found}], but its pods report [${expected}]`
     }
     return undefined
@@ -94,7 +95,8 @@ export class Containers {
 
   async #noteImageChanges({ before, after }: ObjectChange): Promise<void> {
     if (!before || !after) return
-    const [old, next] = [before, after].map((pod) => asKind('Pod', pod).spec)
+    const old = asKind('Pod', before).spec
+    const next = asKind('Pod', after).spec
     const changed = next?.containers.filter(({ image }, index) => image !== old?.containers[index]?.image)
     if (!changed?.length) return
     const records = (await this.hosts.get(next?.nodeName ?? '')?.runtime.list(after.metadata.uid)) ?? []

@@ -70,9 +70,9 @@ export class LeaseHolders {
   }
 
   leaders(): readonly SimProcess[] {
-    return [...this.#candidates].flatMap(([process, { isLeading }]) =>
-      isLeading && process.isAlive ? [process] : [],
-    )
+    return [...this.#candidates]
+      .filter(([process, { isLeading }]) => isLeading && process.isAlive)
+      .map(([process]) => process)
   }
 
   /** Checks a write that is about to be sent. */

@@ -148,7 +148,8 @@ function comparable(object: Stored): unknown {
 }
 
 t.test('the model and the real apiserver respond alike to the actions of the workloads', async (t) => {
-  const [model, real] = [await play('model'), await play('real')]
+  const model = await play('model')
+  const real = await play('real')
   t.same([model.violations, real.violations], [[], []])
   // The requests of one action can race.
   t.same(model.outcomes.toSorted(), real.outcomes.toSorted())

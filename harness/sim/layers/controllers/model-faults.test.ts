@@ -61,7 +61,9 @@ async function probe(server: 'model' | 'real', seed: bigint, classes: Set<string
     Number(object?.metadata.resourceVersion ?? 0)
   const newest = () => versionOf(objects.get(configMaps, 'default/a'))
   const note = (request: string, outcome: Promise<string>) =>
-    outcome.catch(classOf).then((result) => void classes.add(`${request}: ${result}`))
+    outcome.catch(classOf).then((result) => {
+      classes.add(`${request}: ${result}`)
+    })
   const writes: (readonly [name: string, outcome: string])[] = []
   const versions = { consistent: undefined, cached: '0' }
   // The model also deletes objects that are in use, as another client may.
@@ -128,7 +130,8 @@ async function probe(server: 'model' | 'real', seed: bigint, classes: Set<string
 }
 
 t.test('the model and the real apiserver fail in the same ways', async (t) => {
-  const [model, real] = [new Set<string>(), new Set<string>()]
+  const model = new Set<string>()
+  const real = new Set<string>()
   for (const seed of [1n, 2n, 3n, 4n]) {
     t.same(await probe('model', seed, model), [])
     t.same(await probe('real', seed, real), [])

@@ -72,7 +72,8 @@ export class AgeingCluster {
   churn(): Promise<void> {
     const { observer } = this
     const name = `churn-${this.#churns++}`
-    const [api, group] = [() => this.machine.api(), `${name}.example.com`]
+    const api = () => this.machine.api()
+    const group = `${name}.example.com`
     const schema = { openAPIV3Schema: { type: 'object' } }
     return this.#run(async () => {
       await observer.create(namespaces, { apiVersion: 'v1', kind: 'Namespace', metadata: { name } })

@@ -51,7 +51,8 @@ export class Containers {
     files.write(log, '', { append: true })
     files.write(`${exitFile}.new`, ' '.repeat(32))
     const cgroup = cgroupMount + bundle.linux.cgroupsPath
-    const [shim, process] = [this.#host().start('shim'), this.#host().start('container')]
+    const shim = this.#host().start('shim')
+    const process = this.#host().start('container')
     const container = { process, bundle, log, hasExited: false }
     this.#containers.set(id, container)
     for (const path of [`${root}/${id}`, cgroup, `/proc/${process.pid}/ns`]) files.makeDirectory(path)
@@ -96,7 +97,8 @@ export class Containers {
       await container?.process.exited
       for (const path of container ? [`${root}/${id}`, cgroupMount + container.bundle.linux.cgroupsPath] : [])
         files.removeTree(path)
-      return void this.#containers.delete(id)
+      this.#containers.delete(id)
+      return
     }
     if (container === undefined || container.hasExited) throw new Error('container not running')
     if (verb === 'kill') this.#host().signal(container.process.pid, signal)

@@ -60,7 +60,8 @@ export class SimKernel implements Kernel {
   }
 
   run(caller: HostProcess, call: Call): Promise<ProcessResult> | undefined {
-    const [model, init] = [models[call.command], this.#init]
+    const model = models[call.command]
+    const init = this.#init
     if (model === undefined || init === undefined) return undefined
     const { mounts, containers, files } = this
     const { clock, crypto } = init.platform

@@ -91,7 +91,8 @@ export class SimLifeMachine implements Machine {
   }
 
   skedia(...args: readonly string[]): Promise<CommandReply> {
-    const [simulation, { address }] = [this.#simulation, this]
+    const simulation = this.#simulation
+    const { address } = this
     const log = (text: string) => simulation.world.log(address, 'command', text)
     if (args[0] !== 'status') log(`skedia ${args.join(' ').slice(0, 80)}`)
     const deadline = simulation.outside.clock.setTimer(commandMaxMs, () =>
@@ -152,7 +153,9 @@ export class SimLifeMachine implements Machine {
   block(from: string, port: number): () => Promise<void> {
     const rule = { from, port }
     this.host.firewall.add(rule)
-    return async () => void this.host.firewall.delete(rule)
+    return async () => {
+      this.host.firewall.delete(rule)
+    }
   }
 
   /** `name` can also be a pid, which tells the two supervisors of an upgrade apart. */
@@ -174,7 +177,9 @@ export class SimLifeMachine implements Machine {
   async impairDisk(trouble: DiskTrouble): Promise<() => Promise<void>> {
     const [ill, well] = troubles[trouble]
     Object.assign(this.host.machine.disk.faults, ill)
-    return async () => void Object.assign(this.host.machine.disk.faults, well)
+    return async () => {
+      Object.assign(this.host.machine.disk.faults, well)
+    }
   }
 
   async makeReadOnly(directory: string): Promise<() => Promise<void>> {

@@ -69,7 +69,8 @@ export class Operations {
   }
 
   async perform({ name: kind, seed }: FaultEffect<'operation'>): Promise<void> {
-    const [site, random] = [this.#site, seededRandom(BigInt(seed))]
+    const site = this.#site
+    const random = seededRandom(BigInt(seed))
     if (kind === 'restore' || kind === 'restore twice') await this.#takeBackup(random)
     if (kind === 'restore twice') {
       await this.#perform('restore', random)
@@ -144,9 +145,9 @@ export class Operations {
 
   #members(): readonly { readonly name: string; readonly machine: SimLifeMachine }[] {
     return this.#observer.controlPlane.flatMap((machine) =>
-      (this.#observer.definitionOf(machine)?.processes ?? []).flatMap(({ name, kind }) =>
-        kind === 'store' ? { name, machine } : [],
-      ),
+      (this.#observer.definitionOf(machine)?.processes ?? [])
+        .filter(({ kind }) => kind === 'store')
+        .map(({ name }) => ({ name, machine })),
     )
   }
 
@@ -234,7 +235,8 @@ export class Operations {
   async #takeBackup(random: Random): Promise<void> {
     const site = this.#site
     if (this.#operator.backup && random.int(2) === 0) return
-    const [machine, path] = [pick(random, this.#observer.controlPlane), `/backups/${++this.#backups}.tar`]
+    const machine = pick(random, this.#observer.controlPlane)
+    const path = `/backups/${++this.#backups}.tar`
     const revision = site.life.ledger.highestRevision
     const isStopped = random.int(3) === 0
     // Let the members catch up first. One machine among several can lag behind, as the command itself says.

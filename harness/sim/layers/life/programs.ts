@@ -82,7 +82,8 @@ function mount({ files, mounts, owner }: System, path = '', what: Parameters<Mou
 function bridge({ files, mounts, containers }: System, { env = {}, input }: Call): string | void {
   const { CNI_COMMAND: command, CNI_CONTAINERID: id, CNI_NETNS: namespace = '' } = env
   const { ipam }: { ipam: { dataDir: string; ranges: { subnet: string }[][] } } = JSON.parse(String(input))
-  const [directory, reservation] = [`${ipam.dataDir}/skedia`, `${id}\r\neth0`]
+  const directory = `${ipam.dataDir}/skedia`
+  const reservation = `${id}\r\neth0`
   if (namespace !== '' && files.exists(namespace) && !mounts.table.has(namespace))
     throw new Error(`unknown FS magic on "${namespace}"`)
   files.makeDirectory(directory)
@@ -114,7 +115,9 @@ function untar(files: Files, archive: Uint8Array, directory: string): void {
       Buffer.from(archive.subarray(at + offset, at + offset + length))
         .toString()
         .split('\0')[0] ?? ''
-    const [name, sizeBytes, type] = [field(0, 100), Number.parseInt(field(124, 12), 8), field(156, 1)]
+    const name = field(0, 100)
+    const sizeBytes = Number.parseInt(field(124, 12), 8)
+    const type = field(156, 1)
     const path = `${directory}/${name}`
     if (type === '5') files.makeDirectory(path)
     else if (type === '2') files.symlink(field(157, 100), path)

@@ -55,7 +55,8 @@ export class StepFault {
   /** Injects the fault at this instant: a simulated machine applies it before `suffer` first waits. */
   #inject({ pid }: HostProcess, machine: SimLifeMachine): void {
     if (this.isActive || !this.#isArmed) return
-    const [fault, { observer, operator, log }] = [this.#fault, this.#life]
+    const fault = this.#fault
+    const { observer, operator, log } = this.#life
     this.isActive = true
     log(`${describeUntimed(fault)} at ${machine.address}`)
     sometimes(
@@ -65,7 +66,8 @@ export class StepFault {
     // A pause hits the members and apiservers, so that every wait of the operation times out.
     const servers = machine.host
       .processes()
-      .flatMap(({ name }) => (isOfKind(name, 'store', 'apiserver') ? name : []))
+      .filter(({ name }) => isOfKind(name, 'store', 'apiserver'))
+      .map(({ name }) => name)
     for (const each of fault.target === 'members' ? observer.site.machines : [machine])
       for (const target of fault.kind === 'pause' ? servers : [`${pid}`])
         void operator.suffer(each, { ...fault, target })

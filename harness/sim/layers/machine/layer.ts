@@ -109,7 +109,8 @@ class MachinePlayer implements Player<ActionKind> {
       case 'checkpoint':
         return this.#checkpoint(replica)
       case 'collect':
-        return void replica.collect(pick(random, [1, 3, 100]))
+        replica.collect(pick(random, [1, 3, 100]))
+        return undefined
       case 'snapshot':
         return this.#copySnapshot(random)
       case 'full-disk':

@@ -133,10 +133,8 @@ export class CommandLog {
       !users['ann']?.includes('staff') && { type: 'user-grant-role', user: 'ann', role: 'staff' },
       !isEnabled && { type: 'enable' },
     ]
-    const [user, role] = [
-      pick(random, ['root', 'ann', 'ann', 'bob', '']),
-      pick(random, ['root', 'staff', 'staff', 'guest', '']),
-    ]
+    const user = pick(random, ['root', 'ann', 'ann', 'bob', ''])
+    const role = pick(random, ['root', 'staff', 'staff', 'guest', ''])
     const span = drawSpan(context)
     const range = {
       key: textOf(span.key),

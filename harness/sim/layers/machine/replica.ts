@@ -164,7 +164,8 @@ export class Replica {
 
   checkState(): void {
     const { state } = this.machine
-    const [found, expected] = [summarizeStore(state), summarizeModel(this.#expected)]
+    const found = summarizeStore(state)
+    const expected = summarizeModel(this.#expected)
     if (found !== expected) this.#violate('model', `has\n      ${found}\n    instead of\n      ${expected}`)
     const digest = crc32c(
       encodeMetadata(state, { withTables: true }),

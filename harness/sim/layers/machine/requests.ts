@@ -32,7 +32,8 @@ export function drawKey({ random, prefix, keyCount }: RequestContext): Uint8Arra
 
 export function drawSpan(context: RequestContext): Span & { readonly rangeEnd?: Uint8Array } {
   const { random, prefix } = context
-  const [key, other] = [drawKey(context), drawKey(context)]
+  const key = drawKey(context)
+  const other = drawKey(context)
   const draw = random.int(8)
   if (draw < 3) return { key }
   if (draw < 5) return { key: bytesOf(`${prefix}k`), rangeEnd: bytesOf(`${prefix}l`) }
@@ -85,7 +86,8 @@ function drawOperation(context: RequestContext, isReadOnly: boolean, depth: numb
   const key = random.int(100) === 0 ? new Uint8Array(0) : drawKey(context)
   const prevKv = random.int(2) === 0
   if (draw < 6) return { type: 'delete', ...(random.int(4) === 0 ? drawSpan(context) : { key }), prevKv }
-  const [ignoreValue, ignoreLease] = [random.int(10) === 0, random.int(10) === 0]
+  const ignoreValue = random.int(10) === 0
+  const ignoreLease = random.int(10) === 0
   const isValid = random.int(8) > 0
   const value = bytesOf(
     ignoreValue && isValid ? '' : 'v'.repeat(pick(random, [0, 0, 0, 40])) + random.int(50),

@@ -250,7 +250,8 @@ t.test('a connection that is merely reset, or a slow store, moves no Lease', asy
   world.network.resetBetween('c1', 'a1')
   await world.run(5000)
   const gate = deferred<void>()
-  const [txn, range] = [servers.store.txn.bind(servers.store), servers.store.range.bind(servers.store)]
+  const txn = servers.store.txn.bind(servers.store)
+  const range = servers.store.range.bind(servers.store)
   servers.store.txn = (request) => gate.promise.then(() => txn(request))
   servers.store.range = (request) => gate.promise.then(() => range(request))
   await world.run(6000)
@@ -276,7 +277,8 @@ t.test(
 
 /** The store serves no write for 25 s, which begins just as the leader's machine has become slow. */
 async function stallRenewals({ world, servers, c1 }: Awaited<ReturnType<typeof setUp>>, slowdown: number) {
-  const [send, gate] = [servers.store.txn.bind(servers.store), deferred<void>()]
+  const send = servers.store.txn.bind(servers.store)
+  const gate = deferred<void>()
   servers.store.txn = (request) => gate.promise.then(() => send(request))
   c1.process.platform.clock.slowdown = () => slowdown
   await world.run(25_000)
@@ -420,7 +422,8 @@ for (const [name, delayMs, isLost] of [
     await world.run(1000)
     const leasesOf: ApiClient['resource'] = (resource, namespace) => {
       const inner = user.client.resource(resource, namespace)
-      let [reads, writes] = [0, 0]
+      let reads = 0
+      let writes = 0
       return {
         ...inner,
         get: async (...args) => {
@@ -468,7 +471,8 @@ const leasePolicies = {
 
 /** Returns a function that removes the policy's binding. */
 async function bindPolicy({ servers }: Awaited<ReturnType<typeof setUp>>, rules: object) {
-  const [group, isMutating] = ['admissionregistration.k8s.io/v1', 'mutations' in rules]
+  const group = 'admissionregistration.k8s.io/v1'
+  const isMutating = 'mutations' in rules
   const kind = isMutating ? 'MutatingAdmissionPolicy' : 'ValidatingAdmissionPolicy'
   const path = `/apis/${group}/${kind.toLowerCase().slice(0, -1)}`
   const common = { apiVersion: group, metadata: { name: 'test' } }

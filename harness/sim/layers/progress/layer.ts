@@ -157,7 +157,8 @@ async function requireShortGaps(
 ): Promise<void> {
   const { world, outside } = simulation
   const transitionsMs = transitionsOf(schedule)
-  const [startMs, endMs] = [Math.min(...transitionsMs), Math.max(...transitionsMs)]
+  const startMs = Math.min(...transitionsMs)
+  const endMs = Math.max(...transitionsMs)
   await simulation.sleep(standbysStartMs)
   if (store.leader?.slot.name !== storeLeader)
     await store.leader?.running?.transferLeadership(store.idOf(storeLeader))

@@ -1,6 +1,7 @@
 /** The rows of the matrix with traffic, and failures that must not be taken for a lost machine. */
 import t from 'tap'
 import type { Schedule } from '../../../../lib/faults/fault.ts'
+import { isDefined } from '../../../../lib/platform/narrowing.ts'
 import { progressLayer } from './layer.ts'
 
 t.setTimeout(600_000)
@@ -12,7 +13,11 @@ async function freeze(targets: readonly string[], storeLeader: string, gapMsMax:
   const scenario = { scope: 'progress', seed: '1', schedule, traffic: { storeLeader, gapMsMax } }
   const { run } = await progressLayer.run(progressLayer.parse(scenario), {})
   const processesThatLogged = (text: string) =>
-    (run.log ?? []).flatMap((line) => (line.includes(text) ? (line.split(' ')[1] ?? []) : [])).sort()
+    (run.log ?? [])
+      .filter((line) => line.includes(text))
+      .map((line) => line.split(' ')[1])
+      .filter(isDefined)
+      .sort()
   return {
     violations: run.verdict.violations,
     leaders: processesThatLogged('became leader'),

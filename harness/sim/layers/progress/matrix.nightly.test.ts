@@ -1,5 +1,6 @@
 import t from 'tap'
 import { describeFault } from '../../../../lib/faults/fault.ts'
+import { isDefined } from '../../../../lib/platform/narrowing.ts'
 import { median } from '../../../../test/bench/statistics.ts'
 import { progressLayer } from './layer.ts'
 import { rowOf, rows } from './matrix.ts'
@@ -25,7 +26,7 @@ for (const [family, rounds, claim] of claims)
       const scenario = progressLayer.scenarioOf(seed)
       const { run } = await progressLayer.run(scenario, {})
       t.same(run.verdict.violations, [], `seed ${seed}: ${scenario.schedule.map(describeFault).join('; ')}`)
-      const tookMs = (run.log ?? []).flatMap((line) => /took at most (\d+) ms/.exec(line)?.[1] ?? [])
+      const tookMs = (run.log ?? []).map((line) => /took at most (\d+) ms/.exec(line)?.[1]).filter(isDefined)
       gapsMs.push(Math.max(...tookMs.map(Number)))
     }
     t.comment(`longest gap of a run: median ${median(gapsMs)} ms, worst ${Math.max(...gapsMs)} ms`)

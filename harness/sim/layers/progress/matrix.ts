@@ -53,7 +53,7 @@ const single = singleFailures
 
 /** A second component fails while the first one is being replaced. */
 const overlapping = ['leader', 'a1', ...firstLeaders].flatMap((first, _, all) =>
-  all.flatMap((second) => (second === first ? [] : inARow('overlapping', first, second))),
+  all.filter((second) => second !== first).flatMap((second) => inARow('overlapping', first, second)),
 )
 
 /** A replica has only just returned when the replica that took over from it fails. */

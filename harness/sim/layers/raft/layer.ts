@@ -76,7 +76,8 @@ async function play({ seed, settings, schedule }: RaftScenario, parts: Parts): P
 
 /** A healthy cluster without requests keeps its leader. */
 async function staysIdle({ simulation, cluster }: Parts): Promise<void> {
-  const [term, sent] = [cluster.leader?.status?.term, cluster.busyMessages]
+  const term = cluster.leader?.status?.term
+  const sent = cluster.busyMessages
   await simulation.sleep(idleMs)
   if (cluster.leader?.status?.term !== term)
     simulation.violate('stable leader', `term ${term} ended without a fault`)

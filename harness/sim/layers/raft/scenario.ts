@@ -109,7 +109,8 @@ export function* simplerRaftScenarios(scenario: RaftScenario): Generator<RaftSce
 
 /** @throws RangeError that names the first invalid field */
 export function parseRaftScenario(value: unknown): RaftScenario {
-  const [percent, limit] = [between(0, 100), between(1, 2 ** 31)]
+  const percent = between(0, 100)
+  const limit = between(1, 2 ** 31)
   const core = {
     heartbeatMs: limit,
     idleHeartbeatMs: optional(limit),

@@ -62,7 +62,8 @@ export class BackupClient {
     if (!file) return
     const { revision, kvs } = await this.#restore(file)
     const stored = await this.#client.range({ ...allKeys, revision }, options)
-    const [found, expected] = [showKeyValues(kvs), showKeyValues(stored.kvs)]
+    const found = showKeyValues(kvs)
+    const expected = showKeyValues(stored.kvs)
     sometimes('store: a snapshot file with keys is restored', kvs.length > 0)
     if (found !== expected)
       this.#violate(

@@ -80,7 +80,8 @@ export class ElectionClient {
     const response = await this.#call('LeaseTimeToLive', request, '/etcdserverpb.Lease')
     const { header, ttl, keys } = LeaseTimeToLiveResponse.decode(response)
     const attached = (await this.#candidatesAt(header?.revision)).filter(({ lease }) => lease === id)
-    const [found, expected] = [keys.map(textOf).join(), attached.map(({ key }) => textOf(key)).join()]
+    const found = keys.map(textOf).join()
+    const expected = attached.map(({ key }) => textOf(key)).join()
     if (found !== expected || ttl > ttlSeconds)
       this.#violate(`the lease ${id} of [${expected}] reports the keys [${found}] and a TTL of ${ttl} s`)
   }

@@ -39,7 +39,7 @@ function* simplerThan<S extends Scenario>(scenario: S, failedAtMs: number): Gene
       { clientsFromMs: clientsFromMs + cutMs },
       { clientsUntilMs: untilMs - cutMs },
     ]),
-    ...[...shorterLists(traffic)].flatMap((fewer) => (fewer.length > 0 ? { traffic: fewer } : [])),
+    ...[...shorterLists(traffic)].filter((fewer) => fewer.length > 0).map((fewer) => ({ traffic: fewer })),
   ]
   for (const change of [...changes, ...(clients > 0 ? clientChanges : [])])
     if (change) yield { ...scenario, settings: { ...settings, ...change } }

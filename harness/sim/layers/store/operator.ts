@@ -66,7 +66,8 @@ export class Operator implements Administration {
 
   /** Gives a running member the next peer port. */
   moveMember(name: string): boolean {
-    const [id, member] = [this.#store.idOf(name), this.#store.members.get(name)]
+    const id = this.#store.idOf(name)
+    const member = this.#store.members.get(name)
     if (id === undefined || !member?.running) return false
     const peerUrls = [`https://${formatAddress(peerAddress(name, member.peerAddress.port + 1))}`]
     return this.#send(this.#anyMember(), 'Cluster/MemberUpdate', MemberUpdateRequest.encode({ id, peerUrls }))

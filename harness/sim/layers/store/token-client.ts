@@ -63,7 +63,10 @@ export class TokenClient {
   /** Each user is revoked once, so that a later entry cannot make up for one that a member skipped. */
   async #turn(): Promise<void> {
     const login = this.#valid.length >= validMax ? this.#valid.shift() : undefined
-    if (login === undefined) return void this.#valid.push(await this.#logIn())
+    if (login === undefined) {
+      this.#valid.push(await this.#logIn())
+      return
+    }
     const { name } = login
     await (this.#random.int(3) === 0
       ? this.#call('Auth/UserDelete', auth.NameRequest.encode({ name }))

@@ -218,7 +218,8 @@ class WalPlayer implements Player<keyof typeof kinds> {
   #read(random: Random): void {
     const kept = this.#model.stable.filter(({ index }) => index > this.#releasedIndex)
     const wanted = kept.slice(random.int(kept.length || 1)).slice(0, 1 + random.int(8))
-    const [first, last] = [wanted[0], wanted.at(-1)]
+    const first = wanted[0]
+    const last = wanted.at(-1)
     if (!first || !last) return
     const bytesMax = pick(random, [1, 1000, 1 << 20])
     let bytes = 0

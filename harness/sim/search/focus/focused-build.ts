@@ -58,7 +58,8 @@ export function coverageOf(
   { targets, unused }: Pick<FocusedBuild, 'targets' | 'unused'>,
   hits: ReadonlySet<number>,
 ): { text: string; isTested: boolean } {
-  let [text, isTested] = ['', false]
+  let text = ''
+  let isTested = false
   for (const target of targets) {
     const { path, lines, probes, first } = target
     const changed = [...changedProbes(probes, lines)].filter(({ kind }) => kind === 'executed')

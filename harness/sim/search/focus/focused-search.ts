@@ -132,10 +132,8 @@ export class FocusedSearch implements Strategy {
   #nextOfSurvey(): Arm | undefined {
     const layersWhere = (holds: (arm: Arm) => boolean) =>
       new Set(this.#arms.filter(holds).map(({ layer }) => layer))
-    const [begun, hitting] = [
-      layersWhere(({ runs }) => runs > 0),
-      layersWhere(({ probes }) => probes.size > 0),
-    ]
+    const begun = layersWhere(({ runs }) => runs > 0)
+    const hitting = layersWhere(({ probes }) => probes.size > 0)
     const untried = this.#arms.filter(({ runs }) => runs === 0)
     // Another workload of a layer that uses the files may use them much more.
     const promising = untried.find(({ layer }) => hitting.has(layer))

@@ -45,7 +45,7 @@ export function isHit(probe: number): boolean {
 export function takeHits(probeCount: number): Hits {
   const hits = {
     counts: new Map([...counts.subarray(0, probeCount).entries()].filter(([, count]) => count > 0)),
-    sites: [...siteScores].flatMap(([site, score]) => (score > 0 ? site : [])),
+    sites: [...siteScores].filter(([, score]) => score > 0).map(([site]) => site),
   }
   counts.fill(0, 0, probeCount)
   siteScores.clear()

@@ -169,19 +169,22 @@ export function readSemver(text: CelValue | undefined, isNormalized?: CelValue):
 }
 
 function comparePrerelease(a: string, b: string): number {
-  const [isNumberA, isNumberB] = [/^\d+$/.test(a), /^\d+$/.test(b)]
+  const isNumberA = /^\d+$/.test(a)
+  const isNumberB = /^\d+$/.test(b)
   if (isNumberA && isNumberB) return compare(BigInt(a), BigInt(b))
   if (isNumberA !== isNumberB) return isNumberA ? -1 : 1
   return compare(a, b)
 }
 
 function compareSemver(a: CelValue | undefined, b: CelValue | undefined): number {
-  const [left, right] = [contentOf(a, Semver), contentOf(b, Semver)]
+  const left = contentOf(a, Semver)
+  const right = contentOf(b, Semver)
   for (const [index, number] of left.numbers.entries()) {
     const order = compare(number, right.numbers[index] ?? 0n)
     if (order !== 0) return order
   }
-  const [pre, other] = [left.prerelease, right.prerelease]
+  const pre = left.prerelease
+  const other = right.prerelease
   if (pre.length === 0 || other.length === 0) return Math.sign(other.length - pre.length)
   for (const [index, part] of pre.entries()) {
     const counterpart = other[index]

@@ -24,7 +24,8 @@ function isAt(runes: readonly string[], part: readonly string[], at: number): bo
 
 function indexOf(text: string, part: string, offset: bigint): bigint {
   if (part === '') return offset
-  const [runes, wanted] = [Array.from(text), Array.from(part)]
+  const runes = Array.from(text)
+  const wanted = Array.from(part)
   for (let at = checkedIndex(offset, runes.length - 1); at <= runes.length - wanted.length; at += 1) {
     if (isAt(runes, wanted, at)) return BigInt(at)
   }
@@ -32,7 +33,8 @@ function indexOf(text: string, part: string, offset: bigint): bigint {
 }
 
 function lastIndexOf(text: string, part: string, offset?: bigint): bigint {
-  const [runes, wanted] = [Array.from(text), Array.from(part)]
+  const runes = Array.from(text)
+  const wanted = Array.from(part)
   if (part === '') return offset ?? BigInt(runes.length)
   if (offset === undefined && runes.length === 0) return -1n
   const from = checkedIndex(offset ?? BigInt(runes.length - 1), runes.length - 1)

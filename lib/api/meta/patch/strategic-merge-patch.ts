@@ -165,7 +165,8 @@ function ordered(
   liveOrder: readonly unknown[],
   mergeKey: string | undefined,
 ): readonly unknown[] {
-  const [ranks, liveIndexes] = [indexesOf(patchOrder, mergeKey), indexesOf(liveOrder, mergeKey)]
+  const ranks = indexesOf(patchOrder, mergeKey)
+  const liveIndexes = indexesOf(liveOrder, mergeKey)
   const entries = merged.map((item) => {
     const identity = identityOf(item, mergeKey)
     return { item, rank: ranks.get(identity) ?? -1, liveIndex: liveIndexes.get(identity) }

@@ -20,7 +20,9 @@ function server(options: {
   let isClosed = false
   const connection: Http2Connection = serveHttp2({
     transport: {
-      write: (bytes) => void sent.push(bytes.slice()),
+      write: (bytes) => {
+        sent.push(bytes.slice())
+      },
       bufferedBytes: () => options.unread?.() ?? 0,
       end: () => {},
       destroy: () => {},
@@ -64,7 +66,9 @@ async function conversation(): Promise<Buffer> {
     dial: ({ onOpen }) => {
       queueMicrotask(() => {
         onOpen({
-          write: (bytes) => void sent.push(bytes.slice()),
+          write: (bytes) => {
+            sent.push(bytes.slice())
+          },
           bufferedBytes: () => 0,
           end: () => {},
           destroy: () => {},

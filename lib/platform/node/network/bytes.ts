@@ -83,8 +83,12 @@ export function wrapSocket(socket: Socket, head?: Uint8Array): ByteConnection {
           else resolve()
         })
       }),
-    end: () => void socket.end(),
-    cancel: () => void socket.destroy(),
+    end: () => {
+      socket.end()
+    },
+    cancel: () => {
+      socket.destroy()
+    },
   }
 }
 

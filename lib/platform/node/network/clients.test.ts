@@ -71,7 +71,8 @@ t.test('on close, a slow reader receives all data, and a client that does not re
     transport.end()
   })
   const { port } = await listen(server, { host: '127.0.0.1', port: 0 })
-  const [slow, stalled] = [await open(port), await open(port)]
+  const slow = await open(port)
+  const stalled = await open(port)
   stalled.pause()
   let bytes = 0
   slow.on('data', (chunk) => {

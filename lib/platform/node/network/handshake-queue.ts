@@ -42,7 +42,9 @@ export class HandshakeQueue {
   add(socket: Socket): void {
     this.#hasAccepted = true
     let hello: Buffer = Buffer.alloc(0)
-    const destroy = (): void => void socket.destroy()
+    const destroy = (): void => {
+      socket.destroy()
+    }
     const start = (): void => {
       socket.off('data', onData).off('timeout', destroy).setTimeout(0).pause().unshift(hello)
       this.#handshake(socket)

@@ -61,7 +61,9 @@ export function bodyOf(message: Readable): ByteSource {
         })
       }
     },
-    cancel: () => void message.destroy(),
+    cancel: () => {
+      message.destroy()
+    },
   }
 }
 
@@ -220,11 +222,12 @@ export function createHttp1Server(options: {
     const protocol = headers.upgrade?.toLowerCase()
     if (onWebSocket !== undefined && protocol === 'websocket') return onWebSocket
     if (protocol === 'h2c' || !canUpgrade(handler)) return undefined
-    return (message, socket, head) =>
+    return (message, socket, head) => {
       void upgrade(handler, message, socket, head).catch((error: unknown) => {
         onError(error)
         socket.destroy()
       })
+    }
   }
   const settings = {
     noDelay: true,

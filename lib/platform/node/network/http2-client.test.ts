@@ -86,7 +86,8 @@ t.test(
 )
 
 t.test('the server sees an aborted request and a cancelled body', async (t) => {
-  const [aborted, cancelled] = [deferred(), deferred()]
+  const aborted = deferred()
+  const cancelled = deferred()
   const controller = new AbortController()
   const { client, url } = await serve(t, async ({ method, signal }) => {
     if (method === 'GET') return endless(cancelled.resolve)
@@ -164,7 +165,9 @@ t.test('after a handshake has timed out, the next one gets much longer', async (
 
 for (const prefersHttp2 of [false, true])
   t.test(`a body that fails in mid-stream is reported over HTTP/${prefersHttp2 ? 2 : 1}`, async (t) => {
-    const [failure, errors, received] = [new Error('broken'), new Set<unknown>(), deferred<void>()]
+    const failure = new Error('broken')
+    const errors = new Set<unknown>()
+    const received = deferred<void>()
     const body = { read: () => received.promise.then(() => Promise.reject(failure)), cancel: () => {} }
     const listener = await listenHttp({
       address: { host: '127.0.0.1', port: 0 },

@@ -12,7 +12,8 @@ async function serve() {
 }
 
 void t.test('a connection comes from the range, or from another port once the range is in use', async (t) => {
-  const [server, former] = [await serve(), await serve()]
+  const server = await serve()
+  const former = await serve()
   t.teardown(server.close)
   await former.close()
   const { port } = former.address

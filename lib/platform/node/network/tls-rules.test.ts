@@ -23,7 +23,8 @@ async function identityOf(commonName: string, rules?: TlsRules): Promise<TlsIden
   return { certificateAuthority: ca.certificate, ...leaf, ...(rules === undefined ? {} : { rules }) }
 }
 
-const [one, other] = [await identityOf('one'), await identityOf('other')]
+const one = await identityOf('one')
+const other = await identityOf('other')
 
 /** A revocation list for these certificates. The list itself has expired. */
 async function revoke(...identities: readonly { readonly certificate: string }[]): Promise<Revocations> {

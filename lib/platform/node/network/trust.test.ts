@@ -8,7 +8,8 @@ import { createNodeNetwork } from './index.ts'
 const network = createNodeNetwork((error) => t.comment(String(error)))
 const ca = await createCa({ commonName: 'CA' })
 const subject = { commonName: 'server', ipAddresses: ['127.0.0.1'], usages: ['server'] } as const
-const [served, sibling] = [await issueCertificate(ca, subject), await issueCertificate(ca, subject)]
+const served = await issueCertificate(ca, subject)
+const sibling = await issueCertificate(ca, subject)
 
 type Client = (address: Address, tls: Partial<TlsIdentity>) => Promise<unknown>
 

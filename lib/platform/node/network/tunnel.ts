@@ -142,7 +142,9 @@ function redirectDatagrams(
   const flows = new Map<string, Promise<Socket | undefined>>()
   const openFlow = async (to: Address): Promise<Socket | undefined> => {
     const socket = await open(socketPath, 'udp', to, udpOpenTimeoutMs).catch(() => undefined)
-    const forget = (): void => void flows.delete(formatAddress(to))
+    const forget = (): void => {
+      flows.delete(formatAddress(to))
+    }
     if (socket === undefined) forget()
     else
       onDatagrams(socket.on('end', () => socket.destroy()).on('close', forget), (bytes) =>

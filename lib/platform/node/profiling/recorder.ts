@@ -96,7 +96,8 @@ function parseRequest(request: unknown): { readonly tool: ClinicTool; readonly d
 }
 
 async function cpuTimeOf(wait: () => Promise<void>): Promise<CpuTime> {
-  const [usage, startMs] = [process.cpuUsage(), threadCpuMs()]
+  const usage = process.cpuUsage()
+  const startMs = threadCpuMs()
   await wait()
   const { user, system } = process.cpuUsage(usage)
   return { processMs: (user + system) / 1000, mainThreadMs: threadCpuMs() - startMs }

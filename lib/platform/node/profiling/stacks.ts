@@ -1,5 +1,6 @@
 /** Turns V8's CPU and heap profiles into weighted call stacks. */
 import type { HeapProfiler, Profiler, Runtime } from 'node:inspector'
+import { isDefined } from '../../narrowing.ts'
 
 export interface Stack {
   /** The outermost comes first. */
@@ -17,12 +18,15 @@ export function cpuStacks({ nodes, samples = [] }: Profiler.Profile): readonly S
   for (const id of samples) counts.set(id, (counts.get(id) ?? 0) + 1)
   const callers = new Map<number, Stack['frames']>()
   // V8 lists each node before its children.
-  return nodes.flatMap(({ id, callFrame, children = [] }) => {
-    if (callFrame.functionName === '(root)' || callFrame.functionName === '(idle)') return []
-    const [frames, weight] = [[...(callers.get(id) ?? []), callFrame], counts.get(id)]
-    for (const child of children) callers.set(child, frames)
-    return weight && !frames.some(({ url }) => url === 'node:inspector') ? { frames, weight } : []
-  })
+  return nodes
+    .map(({ id, callFrame, children = [] }) => {
+      if (callFrame.functionName === '(root)' || callFrame.functionName === '(idle)') return undefined
+      const frames = [...(callers.get(id) ?? []), callFrame]
+      const weight = counts.get(id)
+      for (const child of children) callers.set(child, frames)
+      return weight && !frames.some(({ url }) => url === 'node:inspector') ? { frames, weight } : undefined
+    })
+    .filter(isDefined)
 }
 
 export function heapStacks({ head }: HeapProfiler.SamplingHeapProfile): readonly Stack[] {

@@ -57,9 +57,9 @@ function serve(echoPort: number, tlsPort: number): void {
   const echo = createSocket({ type: 'udp4', recvBufferSize: 1 << 20 }).bind(echoPort)
   echo.on('message', (bytes, from) => echo.send(bytes, from.port, from.address))
   const pem = readFileSync(`${directory}/server.pem`)
-  createHttpsServer({ key: pem, cert: pem }, (request, response) => void serveApi(request, response)).listen(
-    tlsPort,
-  )
+  createHttpsServer({ key: pem, cert: pem }, (request, response) => {
+    void serveApi(request, response)
+  }).listen(tlsPort)
   setInterval(() => process.stdout.write(`${Date.now()}\n`), repeatMs)
 }
 

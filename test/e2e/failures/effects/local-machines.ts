@@ -16,7 +16,8 @@ export async function checkInjectedFaults(
   isRootless: boolean,
 ): Promise<void> {
   const skedia = (args: string) => sh(`${isRootless ? '' : 'sudo-'}skedia ${args}`)
-  const [shared, nodePath] = [`${home}/shared`, `${dirname(home)}/bin/node`]
+  const shared = `${home}/shared`
+  const nodePath = `${dirname(home)}/bin/node`
   const clusterDir = `${home}/.local/state/skedia/skedia`
   await sh('mkdir shared')
   await writeWorkload(shared, nodePath)

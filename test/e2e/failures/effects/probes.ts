@@ -119,7 +119,10 @@ export class Probes {
     const { status } = JSON.parse(await text(await this.#request(targetPath)))
     this.#targetAddress = defined(status.podIP, 'the address of the target')
     const results = Object.entries(await this.observe(rows, 'keep'))
-    return results.flatMap(([row, result]) => (result === 'ok' ? [] : `${row}: ${result}`)).join('; ')
+    return results
+      .filter(([, result]) => result !== 'ok')
+      .map(([row, result]) => `${row}: ${result}`)
+      .join('; ')
   }
 
   #exchange(
@@ -151,9 +154,9 @@ export class Probes {
 
   #request(path: string, body?: string): Promise<IncomingMessage> {
     const { apiserver, clusterDir } = this.#site
-    const [ca, cert, key] = ['ca.crt', 'admin.crt', 'admin.key'].map((name) =>
-      readFileSync(`${clusterDir}/pki/${name}`),
-    )
+    const ca = readFileSync(`${clusterDir}/pki/ca.crt`)
+    const cert = readFileSync(`${clusterDir}/pki/admin.crt`)
+    const key = readFileSync(`${clusterDir}/pki/admin.key`)
     const options = {
       ca,
       cert,
@@ -192,7 +195,8 @@ function nextTime(stream: IncomingMessage): Promise<string> {
  */
 function summaryOf(results: readonly string[]): string {
   const failed = results.filter((result) => result !== 'ok')
-  const [share, kinds] = [failed.length / results.length, [...new Set(failed)].join(' or ')]
+  const share = failed.length / results.length
+  const kinds = [...new Set(failed)].join(' or ')
   if (share === 0) return 'ok'
   if (share === 1) return kinds
   return Math.abs(share - 0.5) <= 0.25 ? `½ ${kinds}` : `${failed.length} of ${results.length} ${kinds}`

@@ -20,7 +20,9 @@ t.setTimeout(timeout)
 t.teardown(() => lan.close().finally(() => rmSync(shared, { recursive: true })))
 
 await t.test('real faults do the harm that the manual lists', { timeout }, async (t) => {
-  const [first, second, third] = [await lan.addMachine(), await lan.addMachine(), await lan.addMachine()]
+  const first = await lan.addMachine()
+  const second = await lan.addMachine()
+  const third = await lan.addMachine()
   await first.up('--advertise-address', first.address, '--runtime', 'runc')
   for (const machine of [second, third]) await machine.join(first, 'control-plane')
   await writeWorkload(shared, process.execPath)

@@ -129,10 +129,13 @@ async function supervise(
   const { signal } = stopping
   const onStop = () => stopping.abort(new CliError({ code: 'E_NOT_READY', message: 'stopped' }))
   process.onTerminate = onStop
-  const [address, restore, members] = [flag('--advertise-address'), flag('--restore'), flag('--members')]
+  const address = flag('--advertise-address')
+  const restore = flag('--restore')
+  const members = flag('--members')
   if (args[0] === 'join') {
     const [ip = '', port] = (args[1] ?? '').split(':')
-    const [server, token] = [{ host: ip, port: Number(port) }, flag('--token') ?? '']
+    const server = { host: ip, port: Number(port) }
+    const token = flag('--token') ?? ''
     await enroll(platform, shell, {
       dir,
       name: 'skedia',
@@ -157,7 +160,9 @@ async function supervise(
     timeoutMs: upTimeoutMs,
     loadConsistencyCheck: () => Promise.reject(new Error('the simulation has no dashboard')),
   })
-  const stop = () => void Promise.allSettled([running.stop()]).then(() => process.end(0))
+  const stop = () => {
+    void Promise.allSettled([running.stop()]).then(() => process.end(0))
+  }
   if (signal.aborted) stop()
   else signal.addEventListener('abort', stop)
   return ok

@@ -9,6 +9,7 @@ import { codeOf, messageOf } from '../../../../../lib/platform/assert.ts'
 import { type Deferred, deferred } from '../../../../../lib/platform/async/deferred.ts'
 import type { Files } from '../../../../../lib/platform/files.ts'
 import type { Log } from '../../../../../lib/platform/log.ts'
+import { isDefined } from '../../../../../lib/platform/narrowing.ts'
 import type { Address } from '../../../../../lib/platform/network.ts'
 import {
   type ChildProcess,
@@ -208,8 +209,9 @@ export class Host {
     const process: HostProcess = {
       ...{ pid, startTicks: ++this.#startCount, name, platform, exited: exit.promise },
       onTerminate: () => this.signal(pid, 'SIGKILL'),
-      end: (code) =>
-        void (this.#table.get(pid)?.process === process && this.#end(pid, { code, signal: undefined })),
+      end: (code) => {
+        if (this.#table.get(pid)?.process === process) this.#end(pid, { code, signal: undefined })
+      },
     }
     this.#table.set(pid, { sim, process, parent, label, exit })
     return process
@@ -266,7 +268,8 @@ export class Host {
         const found = this.#table.get(other)?.process
         return found && { startTicks: found.startTicks, state: this.isPaused(other) ? 'T' : 'S' }
       },
-      listLabelled: () => [...this.#table].flatMap(([pid, { label }]) => (label ? [{ pid, label }] : [])),
+      listLabelled: () =>
+        [...this.#table].map(([pid, { label }]) => (label ? { pid, label } : undefined)).filter(isDefined),
       // Each process leads a group of its own, which a negative pid names.
       kill: (other, signal) => owner.isAlive && this.signal(Math.abs(other), signal),
     }

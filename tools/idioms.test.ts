@@ -1,0 +1,40 @@
+import t from 'tap'
+import ts from 'typescript'
+import { findIdioms } from './idioms.ts'
+
+const declarations =
+  'declare const pods: { owner?: string; ports?: number[] }[]; let a = 1; let b = 2; declare const error: unknown'
+
+const compressed = [
+  'const [c, d] = [a, b]',
+  'const [e, f] = [a, b] as const',
+  'const [g, h] = [a, b].map(String)',
+  ';[a, b] = [b, a]',
+  'Object(error).message',
+  'pods.flatMap((pod) => pod.owner ?? [])',
+  'pods.flatMap((pod) => (pod.owner ? [pod] : []))',
+  'pods.flatMap((pod) => (pod.owner ? [] : pod))',
+  'pods.flatMap((pod) => { if (!pod.owner) return []; return [pod.owner] })',
+]
+
+const plain = [
+  'const [first, ...others] = [a, ...pods]',
+  'const [one, two] = pods.map(String)',
+  'Object.keys(pods)',
+  'pods.flatMap((pod) => pod.ports ?? [])',
+  'pods.flatMap((pod) => (pod.owner ? [pod, pod] : []))',
+  'pods.flatMap((pod) => { const none = () => { return [] }; return [none] })',
+]
+
+t.test('each compressed idiom is found, and nothing that only resembles one', async (t) => {
+  const lines = [declarations, ...compressed, ...plain]
+  const file = ts.createSourceFile('sample.ts', lines.join('\n'), ts.ScriptTarget.ES2022, true)
+  const options = { strict: true, lib: ['lib.es2023.d.ts'], types: [] }
+  const host = ts.createCompilerHost(options)
+  const program = ts.createProgram(['sample.ts'], options, {
+    ...host,
+    getSourceFile: (path, version) => (path === 'sample.ts' ? file : host.getSourceFile(path, version)),
+  })
+  const found = findIdioms(file, program.getTypeChecker()).map(({ line }) => lines[line - 1])
+  t.same(found, compressed)
+})
