@@ -82,7 +82,7 @@ async function startOne(
   const standby = await standbyDns(platform, flags)
   return {
     stall: () => client.pool.outage ?? running.diskFailure(),
-    killPod: host.killPod,
+    podFaults: host.podFaults,
     problems: () => running.problems(),
     detail: () => ({ hasStaleVolumes: running.hasStaleVolumes() }),
     close: async () => {
@@ -195,7 +195,7 @@ async function hostOf(
   platform: ComponentPlatform,
   flags: KubeletFlags,
   kernel?: LinuxKernel,
-): Promise<NodeHost & Pick<RunningComponent, 'killPod'>> {
+): Promise<NodeHost & Pick<RunningComponent, 'podFaults'>> {
   if (flags.containerRuntime === 'fake') return createFakeNodeHost(platform, { podCidr: flags.podCidr })
   const {
     containerRuntimeEndpoint: endpoint,

@@ -10,7 +10,13 @@ import * as components from './simulated/components.ts'
 import { guardService } from '../../lib/platform/sim/zombie-guard.ts'
 import { createFakeNodeHost } from '../../kubelet/index.ts'
 import { ActiveFaults, type FaultDriver } from '../../lib/faults/active/active-faults.ts'
-import { admitWithSimulatedPods, applyOnceToSimulatedPods, lookUpUid } from '../../lib/faults/active/pods.ts'
+import {
+  admitWithSimulatedPods,
+  applyOnceToSimulatedPods,
+  lookUpUid,
+  type ProcessObserver,
+  watchProcesses,
+} from '../../lib/faults/active/pods.ts'
 import { assertAllHandled, type WantedState } from '../../lib/faults/active/wanted-state.ts'
 import { FaultRefused } from '../../lib/faults/refusal.ts'
 import { localMachinesOf } from '../definition/machines.ts'
@@ -18,6 +24,7 @@ import { defined } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { HttpClient, HttpClientResponse, Network } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
+import type { SimulatedPodFaults } from '../../lib/platform/simulated-pod-faults.ts'
 import type { SimProcess, SimWorld } from '../../lib/platform/sim/index.ts'
 import { createStoreClient, type StoreClient } from '../../store/client/index.ts'
 import { MemoryBackendHost, type StoreMember, startStoreMember } from '../../store/index.ts'
@@ -34,7 +41,7 @@ interface Program {
   readonly start: (process: SimProcess) => Promise<unknown>
   readonly onKilled?: () => void
   /** Only a kubelet has a node. */
-  readonly node?: { powerOff(): void; hardware(): SimProcess; killPod(pod: string): Promise<boolean> }
+  readonly node?: { powerOff(): void; hardware(): SimProcess; podFaults(): SimulatedPodFaults }
 }
 
 export class MemoryCluster {
@@ -203,18 +210,42 @@ export class MemoryCluster {
         )
       },
       // No virtual time passes here, so everything happens at one instant.
-      apply: async ({ processes, frozen, nodesOff, cutLinks, isolated, ...rest }) => {
+      apply: async ({ processes, frozen, heldPods, nodesOff, cutLinks, isolated, ...rest }) => {
         // There are no fault ports, packets or volumes here, and the faults that need them are refused.
         const { impairments: _impairments, network: _network, fullDisks: _fullDisks, ...unknown } = rest
         assertAllHandled(unknown)
         this.#setLinks({ cutLinks, isolated, processes })
-        for (const [name, program] of this.#programs)
+        for (const [name, program] of this.#programs) {
           this.#setProcess(name, program, { processes, frozen, nodesOff })
+          program.node?.podFaults().hold([...heldPods])
+        }
       },
       applyOnce: (begun) =>
         applyOnceToSimulatedPods(begun, (uid) =>
-          Array.from(this.#programs.values(), async ({ node }) => node?.killPod(uid)),
+          Array.from(this.#programs.values(), async ({ node }) => node?.podFaults().kill(uid)),
         ),
+      watch: (fault) => watchProcesses(this.#observer(), this.faults.layout, fault),
+    }
+  }
+
+  #observer(): ProcessObserver {
+    return {
+      isPodRunning: async (uid) => {
+        const answers = Array.from(this.#programs.values(), async ({ node }) =>
+          node?.podFaults().isRunning(uid),
+        )
+        return (await Promise.all(answers)).includes(true)
+      },
+      stateOf: (name) => {
+        const process = this.#processes.get(name)
+        if (process === undefined) return 'down'
+        return process.isPaused ? 'paused' : 'running'
+      },
+      hasCutLinks: async (name) =>
+        this.faults
+          .wanted()
+          .cutLinks.filter(([from, to]) => from === name && to !== 'supervisor')
+          .every(([from, to]) => !this.#world.network.links.canExchange(from, to)),
     }
   }
 
@@ -291,7 +322,7 @@ export class MemoryCluster {
         ),
       node: {
         hardware: () => node.hardware,
-        killPod: (pod) => node.host.killPod(pod),
+        podFaults: () => node.host.podFaults,
         powerOff: () => {
           this.#world.kill(node.hardware)
           node = boot()

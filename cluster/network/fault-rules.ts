@@ -18,11 +18,17 @@ export interface RulesInput {
   readonly network: ClusterNetwork
   readonly wanted: WantedNetwork
   /** The pods of all nodes. Empty unless a fault names a pod. */
-  readonly pods: readonly (StoredPod & { readonly node: string })[]
+  readonly pods: readonly LinkedPod[]
   /** Without br_netfilter, only the bridge's own hook sees the packets between the pods of one node. */
   readonly hasBridgeNetfilter: boolean
   /** Whether nftables has the egress hook, which Linux has from 5.16. */
   readonly hasEgressHook: boolean
+}
+
+export interface LinkedPod extends StoredPod {
+  readonly node: string
+  /** The node's end of the pod's veth pair. Undefined if the kernel cannot filter on a bridge. */
+  readonly link: string | undefined
 }
 
 type Partition = WantedNetwork['partitions'][number]
@@ -40,6 +46,11 @@ export const faultTable = 'skedia_faults'
 /** Marks a packet that must be lost. The proxy uses the bit 0x4000, and the hostPort CNI plugin 0x2000. */
 const lostMark = '0x1000'
 
+/**
+ * Like ARP, neighbor discovery is unaffected. A sender without a neighbor would get an error, not silence.
+ */
+const acceptNeighborDiscovery = 'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept'
+
 /** The tables of `node`, or '' if it needs none. The caller defines `$links` as the node's veth devices. */
 export function faultRules(input: RulesInput, node: string): string {
   const { hasBridgeNetfilter, hasEgressHook } = input
@@ -48,21 +59,21 @@ export function faultRules(input: RulesInput, node: string): string {
   const pods = input.pods.filter((pod) => pod.node === node)
   const podLosses = pods.flatMap(({ uid, addresses }) => {
     const ends = addresses.flatMap((address) => [match('s', { address }), match('d', { address })])
-    return lossOf(podLinks[uid]?.dropPercent).flatMap((rule) => ends.map((end) => `${end} ${rule}`))
+    return degradationOf(podLinks, uid).flatMap((rule) => ends.map((end) => `${end} ${rule}`))
   })
-  const losses = [...podLosses, ...onLink(lossOf(nodeLinks[node]?.dropPercent))]
+  const losses = [...podLosses, ...onLink(degradationOf(nodeLinks, node))]
   const partitions = [...injected, ...silenceOf(input, silentProcesses)]
   if (losses.length + partitions.length === 0) return ''
 
   const jumps = partitions.map((_, at) => `jump partition${at}`)
   const chainsAt = (...hooks: readonly string[]) => [
-    ...partitions.flatMap((partition, at) => partitionChains(endsOf(input, partition), `partition${at}`)),
+    ...partitions.flatMap((partition, at) =>
+      partitionChains(endsOf(input, partition), `partition${at}`, partitionCounter(partition)),
+    ),
     ...hooks.map((hook) =>
       chain(hook, [
         `type filter hook ${hook} priority -50`,
-        // Accept neighbor discovery, just as ARP is unaffected. A sender that found no neighbor would get an
-        // error in place of silence.
-        'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept',
+        acceptNeighborDiscovery,
         ...losses,
         // A kubelet's probes of its own pods do not cross the node's link, so no partition stops them.
         ...(hook === 'forward' ? jumps : onLink(jumps)),
@@ -71,11 +82,86 @@ export function faultRules(input: RulesInput, node: string): string {
   ]
   const lose = hasEgressHook ? markingRules(pods) : rulesWithoutEgressHook
   const needsBridgeTable = !hasBridgeNetfilter && pods.length > 0
+  const bridgeChains = [
+    ...(needsBridgeTable ? chainsAt('forward') : []),
+    ...strayPacketChains(pods, input.wanted),
+  ]
   return [
     table('inet', [chain('lose', lose), ...chainsAt('input', 'forward', 'output')]),
     hasEgressHook ? egressTable(pods.length > 0 ? '$links' : '{ eth0 }') : '',
-    needsBridgeTable ? table('bridge', [chain('lose', ['drop']), ...chainsAt('forward')]) : '',
+    bridgeChains.length > 0 ? table('bridge', [chain('lose', ['drop']), ...bridgeChains]) : '',
   ].join('')
+}
+
+/** The comment of the rules that count the packets of a link. `link` is a node's name or a pod's UID. */
+export function linkCounter(effect: 'dropped' | 'delayed', link: string): string {
+  return `${effect} ${link}`
+}
+
+/** The comment of the rules that count the packets that a partition drops. It has at most 128 bytes. */
+export function partitionCounter(partition: Partition): string {
+  let hash = 0
+  for (const byte of new TextEncoder().encode(JSON.stringify(partition)))
+    hash = (Math.imul(hash, 31) + byte) >>> 0
+  return `partition ${hash}`
+}
+
+/** By counter, the packets in the output of `nft list`. */
+export function countsIn(listing: string): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>()
+  for (const [, packets, counter = ''] of listing.matchAll(/counter packets (\d+) .*comment "(.*)"/g))
+    counts.set(counter, (counts.get(counter) ?? 0) + Number(packets))
+  return counts
+}
+
+/**
+ * The other rules recognize a pod by its addresses. These chains recognize it by its link, and judge the
+ * packets that lack those addresses: link-local, broadcast and multicast packets, those of an address that
+ * the pod has given itself, and those of other protocols than IP.
+ */
+function strayPacketChains(
+  pods: readonly LinkedPod[],
+  { podLinks, partitions }: WantedNetwork,
+): readonly string[] {
+  const linked = pods.filter(({ link }) => link !== undefined)
+  const losses = linked.flatMap((pod) => {
+    const strays = [...strayMatches('s', pod), ...strayMatches('d', pod)]
+    const rules = lossOf(podLinks[pod.uid]?.dropPercent, linkCounter('dropped', pod.uid))
+    return rules.flatMap((rule) => strays.map((stray) => `${stray} ${rule}`))
+  })
+  const separations = partitions.flatMap((partition) => {
+    const sideOf = ({ uid, node }: LinkedPod) =>
+      partition.pods[uid] ?? partition.processes[node] ?? partition.otherPods
+    const sided = linked.filter((pod) => sideOf(pod) !== undefined)
+    const isDivided = new Set(sided.map(sideOf)).size > 1
+    return (isDivided ? sided : []).flatMap((pod) => {
+      const far = sided.filter((other) => sideOf(other) !== sideOf(pod)).map(({ link }) => `"${link}"`)
+      const lose = counted('goto lose', partitionCounter(partition))
+      return [
+        ...strayMatches('s', pod).map((stray) => `oifname { ${far.join(', ')} } ${stray} ${lose}`),
+        ...strayMatches('d', pod).map((stray) => `iifname { ${far.join(', ')} } ${stray} ${lose}`),
+      ]
+    })
+  })
+  if (losses.length + separations.length === 0) return []
+  return [
+    chain('stray', ['ether type arp accept', acceptNeighborDiscovery, ...losses, ...separations]),
+    ...['input', 'forward', 'output'].map((hook) =>
+      chain(`stray_${hook}`, [`type filter hook ${hook} priority -60`, 'jump stray']),
+    ),
+  ]
+}
+
+/**
+ * Together these match the packets that the pod sends (`s`) or receives (`d`) without one of its addresses.
+ */
+function strayMatches(end: 's' | 'd', { link, addresses }: LinkedPod): readonly string[] {
+  const ofFamily = (family: 'ip' | 'ip6'): string => {
+    const own = addresses.find((address) => address.includes(':') === (family === 'ip6'))
+    return own === undefined ? `ether type ${family}` : `${family} ${end}addr != ${own}`
+  }
+  const device = `${end === 's' ? 'iifname' : 'oifname'} "${link}"`
+  return [ofFamily('ip'), ofFamily('ip6'), 'ether type != { ip, ip6 }'].map((stray) => `${device} ${stray}`)
 }
 
 /** Drops the marked packets as they leave these devices. */
@@ -109,11 +195,23 @@ const rulesWithoutEgressHook = [
   'drop',
 ]
 
-function lossOf(percent = 0): readonly string[] {
-  if (percent === 0) return []
+/** netem delays the packets, so a delay's rule only counts them. */
+function degradationOf(links: WantedNetwork['podLinks'], link: string): readonly string[] {
+  const { dropPercent = 0, delayMs = 0 } = links[link] ?? {}
   return [
-    percent < 100 ? `numgen random mod 1000000 < ${Math.ceil(percent * 10_000)} goto lose` : 'goto lose',
+    ...lossOf(dropPercent, linkCounter('dropped', link)),
+    ...(delayMs > 0 ? [counted('continue', linkCounter('delayed', link))] : []),
   ]
+}
+
+function lossOf(percent: number | undefined, counter: string): readonly string[] {
+  if (!percent) return []
+  const lose = counted('goto lose', counter)
+  return [percent < 100 ? `numgen random mod 1000000 < ${Math.ceil(percent * 10_000)} ${lose}` : lose]
+}
+
+function counted(verdict: string, counter: string): string {
+  return `counter ${verdict} comment "${counter}"`
 }
 
 function onLink(rules: readonly string[]): readonly string[] {
@@ -134,9 +232,11 @@ function silenceOf(
 }
 
 /** One chain finds the side of the sender, and that side's chain judges the receiver. */
-function partitionChains(ends: readonly End[], name: string): readonly string[] {
+function partitionChains(ends: readonly End[], name: string, counter: string): readonly string[] {
   const receivers = (side: number) =>
-    ends.map((end) => `${match('d', end)} ${(end.side ?? side) === side ? 'return' : 'goto lose'}`)
+    ends.map(
+      (end) => `${match('d', end)} ${(end.side ?? side) === side ? 'return' : counted('goto lose', counter)}`,
+    )
   const senders = ends.map(
     (end) => `${match('s', end)} ${end.side === undefined ? 'return' : `goto ${name}_${end.side}`}`,
   )

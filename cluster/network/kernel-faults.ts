@@ -6,12 +6,13 @@
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import {
   type ActiveFault,
+  isInstant,
   type ParsedFault,
   type TargetedFault,
   targetsIn,
 } from '../../lib/faults/active/active-fault.ts'
-import type { Outcome, Outcomes } from '../../lib/faults/active/active-faults.ts'
-import type { FaultTarget } from '../../lib/faults/active/fault-target.ts'
+import type { Outcome, Outcomes, WatchedFault } from '../../lib/faults/active/active-faults.ts'
+import { type FaultTarget, uidOf } from '../../lib/faults/active/fault-target.ts'
 import {
   assertAllHandled,
   type WantedNetwork,
@@ -20,8 +21,13 @@ import {
 } from '../../lib/faults/active/wanted-state.ts'
 import { hasHarm } from '../../lib/faults/fault.ts'
 import { PodRefused } from '../../lib/faults/refusal.ts'
+import type { FaultWatch } from '../../lib/faults/witness.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { writeHeldPods } from '../../kubelet/state/held-pods.ts'
 import { unreachable } from '../../lib/platform/assert.ts'
 import {
+  cpuTicksOf,
+  isStartingContainer,
   readStoredPods,
   recordPowerLoss,
   signalPods,
@@ -31,9 +37,11 @@ import { mountInfoPath, unmountUnder } from '../../lib/platform/host/mounts.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
+import { layoutOf } from '../definition/machines.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
 import { runTool } from '../host/network-tools.ts'
 import { findVirtualHost, insideVirtualHost } from './rootless/virtual-host.ts'
+import { watchKernel } from './kernel-witnesses.ts'
 import { PacketFaults } from './packet-faults.ts'
 import { VolumeFaults } from './volume-faults.ts'
 
@@ -49,6 +57,10 @@ type LocatedPod = StoredPod & { readonly node: string }
 const eraseNetworkScript = `
   for link in $(ip -o link show type veth | sed -n 's/^[0-9]*: \\(veth[^@:]*\\).*/\\1/p'); do ip link del $link; done
   nft list tables | grep ' kube-proxy$' | sed 's/^/delete /' | nft -f -`
+
+/** How long a fault waits for a container that the kubelet was already starting. */
+const startTimeoutMs = 5_000
+const pollMs = 20
 
 const noFaults = wantedState({ processes: [], machines: [] }, [])
 
@@ -66,6 +78,7 @@ export class KernelFaults {
   /** The frozen targets. Undefined until the first thaw, as a predecessor may have frozen any pod. */
   #frozen: readonly FaultTarget[] | undefined
   #erased: ReadonlySet<string> = new Set()
+  #heldPods: ReadonlySet<string> = new Set()
 
   /** `found.cluster` is read at each use. */
   constructor(host: Host, found: FoundCluster) {
@@ -93,25 +106,33 @@ export class KernelFaults {
     for (const target of targets) if (target.kind === 'pod') this.#admitPod(fault.kind, target)
     if (fault.kind === 'power-cut' || fault.kind === 'full-disk' || fault.kind === 'bit-flip')
       this.#volumes.admit(fault.kind, fault.target)
-    if (fault.kind !== 'kill' && targets.some(({ kind }) => !['process', 'rest', 'api'].includes(kind)))
+    if (!(fault.kind === 'kill' && isInstant(fault)) && targets.some(isInKernel))
       this.#host.files.write(this.#marker, '')
   }
 
-  /** Containers that start after their pod was frozen stay running. @throws CliError, FaultRefused */
+  /** @throws CliError, FaultRefused */
   async apply({
     frozen,
     network,
     fullDisks,
+    heldPods,
     nodesOff: _erasedBySettle,
     ...rest
   }: WantedOfNodes): Promise<void> {
     // A new field must also count for `#hasFaults`, and be undone in `clear`.
     assertAllHandled(rest)
-    this.#hasFaults = frozen.length + fullDisks.length > 0 || !deepEqual(network, noFaults.network)
+    this.#hasFaults =
+      frozen.length + fullDisks.length + heldPods.size > 0 || !deepEqual(network, noFaults.network)
     if (!this.isMarked) return
     const added = frozen.filter((target) => !this.#frozen?.includes(target))
     this.#frozen &&= [...this.#frozen, ...added]
-    await signalPods(this.#host, this.#podsUnder(added), 'SIGSTOP')
+    // A pod is held before it is frozen or killed, and `settle` releases it after it has been thawed.
+    this.#hold(new Set([...this.#heldPods, ...heldPods]))
+    await this.#signalWithStarting(
+      () => this.#podsUnder(added),
+      'SIGSTOP',
+      added.filter(({ kind }) => kind === 'pod'),
+    )
     try {
       await this.#packets.apply(network, () => this.#pods())
       this.#network = network
@@ -160,7 +181,12 @@ export class KernelFaults {
     }
     const outcomes = new Map<number, Outcome | 'hit nothing'>()
     for (const fault of begun) outcomes.set(fault.id, await outcomeOf(fault))
-    await signalPods(this.#host, killed, 'SIGKILL')
+    const held = begun
+      .filter((fault) => fault.kind === 'kill' && !isInstant(fault))
+      .map(({ target }) => target)
+    const isKilled = ({ uid }: LocatedPod): boolean => killed.some((pod) => pod.uid === uid)
+    if (killed.length > 0)
+      await this.#signalWithStarting(() => this.#pods().filter(isKilled), 'SIGKILL', held)
     const cuts = begun
       .map((one) => (one.kind === 'power-cut' && 'node' in one.target ? one.target : undefined))
       .filter(isDefined)
@@ -169,7 +195,7 @@ export class KernelFaults {
     return outcomes
   }
 
-  async settle({ frozen, nodesOff }: WantedOfNodes): Promise<void> {
+  async settle({ frozen, heldPods, nodesOff }: WantedOfNodes): Promise<void> {
     if (!this.isMarked) return
     const due = new Set([...nodesOff].filter((node) => !this.#erased.has(node)).concat(...this.shutDown))
     const former = this.#frozen
@@ -184,6 +210,7 @@ export class KernelFaults {
     await Promise.all([...due].map((node) => this.#erase(node)))
     this.#erased = nodesOff
     try {
+      this.#hold(heldPods)
       if (!this.#hasFaults && !this.#isStale) this.#host.files.remove(this.#marker)
     } catch (error) {
       // Only warn, because a fault must also end on a read-only disk. The next change tries again.
@@ -191,8 +218,23 @@ export class KernelFaults {
     }
   }
 
+  /** See `FaultDriver.watch`. Undefined for a fault of processes alone. */
+  watch(fault: WatchedFault): FaultWatch | undefined {
+    const targets = targetsIn(fault)
+    if (!targets.some(isInKernel)) return undefined
+    return watchKernel(fault, {
+      layout: layoutOf(this.#found.cluster),
+      packets: this.#packets,
+      volumes: this.#volumes,
+      cpuTicks: () => cpuTicksOf(this.#host, this.#podsUnder(targets)),
+      hasRunningContainer: () => this.#podsUnder(targets).some(({ containers }) => containers.length > 0),
+    })
+  }
+
   /** Undoes whatever a supervisor has left. @throws CliError */
   async clear(): Promise<void> {
+    // The marker is not synced, so a hold can outlive it in a power cut.
+    this.#hold(new Set())
     if (!this.isMarked) return
     await signalPods(this.#host, this.#pods(), 'SIGCONT')
     await this.#volumes.setFull([])
@@ -211,6 +253,31 @@ export class KernelFaults {
       return !this.#nodes().some(({ node }) => files.exists(`${this.#rootOf(node)}/pods/${target.uid}`))
     const containers = this.#podsUnder([target]).flatMap((pod) => pod.containers)
     return !containers.some(({ pid }) => /[TtD]/.test(processes.find(pid)?.state ?? ''))
+  }
+
+  #hold(uids: ReadonlySet<string>): void {
+    for (const { node } of this.#nodes()) writeHeldPods(this.#host.files, this.#rootOf(node), [...uids])
+    this.#heldPods = uids
+  }
+
+  /**
+   * Signals the pods, after any container that the kubelet began to start before it saw the hold on one of
+   * the `held` pods has started.
+   */
+  async #signalWithStarting(
+    readPods: () => readonly LocatedPod[],
+    signal: 'SIGSTOP' | 'SIGKILL',
+    held: readonly FaultTarget[],
+  ): Promise<void> {
+    const { clock, files } = this.#host
+    const uids = held.map(uidOf).filter((uid) => uid !== undefined)
+    const isStarting = (): boolean =>
+      uids.length > 0 &&
+      this.#nodes().some(({ node }) => isStartingContainer(files, this.#rootOf(node), uids))
+    const deadlineMs = clock.monotonicMs() + startTimeoutMs
+    // The wait comes first, because `runc start` never returns for a container that has been stopped.
+    while (isStarting() && clock.monotonicMs() < deadlineMs) await sleep(clock, pollMs)
+    await signalPods(this.#host, readPods(), signal)
   }
 
   #admitPod(kind: ParsedFault['kind'], target: FaultTarget): void {
@@ -280,6 +347,10 @@ export class KernelFaults {
     if (this.#host.files.exists(`${this.#processDirectory()}/root${path}`))
       await runTool(this.#host, ['nsenter', `--net=${path}`, ...command], { input })
   }
+}
+
+function isInKernel({ kind }: FaultTarget): boolean {
+  return !['process', 'rest', 'api'].includes(kind)
 }
 
 function covers(target: FaultTarget, { uid, node }: LocatedPod): boolean {

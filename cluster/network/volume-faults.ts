@@ -83,6 +83,11 @@ export class VolumeFaults {
     await Promise.all(this.#disksOf().map((disk) => disk.setFull(full.has(disk.image))))
   }
 
+  /** Whether a disk of this owner has no free block. */
+  async isFull(owner: FaultTarget): Promise<boolean> {
+    return (await Promise.all(this.#mountedDisksOf(owner).map((disk) => disk.isFull()))).includes(true)
+  }
+
   /** Flips one bit on each disk. Returns the evidence, or undefined if no disk has any data. */
   async flipBit(owner: FaultTarget): Promise<string | undefined> {
     const flips: string[] = []

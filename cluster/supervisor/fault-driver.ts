@@ -1,12 +1,19 @@
 /** Brings a supervisor's processes to the state that its list of faults wants. */
 import type { ActiveFault, ParsedFault, TargetedFault } from '../../lib/faults/active/active-fault.ts'
-import type { FaultDriver, Outcomes } from '../../lib/faults/active/active-faults.ts'
+import type { FaultDriver, Outcomes, WatchedFault } from '../../lib/faults/active/active-faults.ts'
 import { type FaultTarget, isOnNode, type Layout } from '../../lib/faults/active/fault-target.ts'
-import { admitWithSimulatedPods, applyOnceToSimulatedPods, lookUpUid } from '../../lib/faults/active/pods.ts'
+import {
+  admitWithSimulatedPods,
+  applyOnceToSimulatedPods,
+  lookUpUid,
+  type ProcessObserver,
+  watchProcesses,
+} from '../../lib/faults/active/pods.ts'
 import { type WantedState, wantedState } from '../../lib/faults/active/wanted-state.ts'
 import type { FaultPortRequest } from '../../lib/faults/impairments/fault-port.ts'
 import { PortSender, type Share } from '../../lib/faults/impairments/port-sender.ts'
 import { FaultRefused } from '../../lib/faults/refusal.ts'
+import type { FaultWatch } from '../../lib/faults/witness.ts'
 import type { HttpClient } from '../../lib/platform/network.ts'
 import type { Component, Platform } from '../../lib/platform/platform.ts'
 import {
@@ -109,6 +116,7 @@ export class SupervisorDriver implements FaultDriver {
   async apply(wanted: WantedState): Promise<void> {
     const { recorder } = this.#options.platform
     const { processes, cutLinks, impairments, isolated, ...ofNodes } = wanted
+    const hasHolds = wanted.heldPods.size + this.#applied.heldPods.size > 0
     this.#applied = wanted
     // Processes that lose power are frozen first, so that they see neither the network go nor each other.
     const stopping = this.#options.cluster.processes.map(async ({ name }) => {
@@ -125,6 +133,7 @@ export class SupervisorDriver implements FaultDriver {
     const results = await Promise.allSettled([
       ...stopping,
       this.kernel?.apply(ofNodes),
+      !this.kernel && hasHolds && this.#askKubelets('hold-pods', [...wanted.heldPods]),
       this.#setShares({ cutLinks, impairments, isolated }),
     ])
     for (const result of results) if (result.status === 'rejected') throw result.reason
@@ -157,6 +166,19 @@ export class SupervisorDriver implements FaultDriver {
     } finally {
       if (!this.#isClosed) await Promise.all(processes.map((one) => this.#release(one, wanted)))
     }
+  }
+
+  watch(fault: WatchedFault): FaultWatch {
+    const observer: ProcessObserver = {
+      isPodRunning: async (uid) => (await this.#askKubelets('is-pod-running', uid)).includes('true'),
+      stateOf: (name) => {
+        const { pid, isPaused } = this.#options.process(name).view()
+        if (pid === undefined) return 'down'
+        return isPaused ? 'paused' : 'running'
+      },
+      hasCutLinks: (name) => this.#ports.confirm(name),
+    }
+    return this.kernel?.watch(fault) ?? watchProcesses(observer, this.layout(), fault)
   }
 
   isGone(target: FaultTarget, fault: ActiveFault): boolean {
@@ -231,6 +253,11 @@ export class SupervisorDriver implements FaultDriver {
       await this.#options.reroute()
     }
     return spec ? this.#call(spec, 'impair', { ...share, peers }) : '{}'
+  }
+
+  async #askKubelets(action: string, request: unknown): Promise<readonly (string | undefined)[]> {
+    const kubelets = processesOfKind(this.#options.cluster, 'kubelet')
+    return Promise.all(kubelets.map(async (spec) => (await this.#call(spec, action, request))?.trim()))
   }
 
   async #call(spec: ProcessSpec, action: string, request: unknown): Promise<string | undefined> {

@@ -2,6 +2,7 @@
  * What a recorder has observed of a user's application. It is saved with the run, and decides the verdict.
  */
 import type { FaultKind } from '../../lib/faults/fault.ts'
+import type { WitnessReport } from '../../lib/faults/witness.ts'
 import type { Span } from '../../lib/trace/trace.ts'
 
 /** All times are on the history's clock. Pods are named as in a schedule, such as `pod/db-0`. */
@@ -30,12 +31,41 @@ export interface ApplicationRecord {
     | undefined
   /** Set if the replicas still differed at the timeout. See `Violation.lacking`. */
   readonly lacking?: Readonly<Record<string, readonly number[]>> | undefined
+  /** What the last read shows of the values that this run has not written. Absent before release 0.10.0. */
+  readonly otherValues?: OtherValues | undefined
+  /** What the replicas ran, each combination once. Absent before release 0.10.0. */
+  readonly revisions?: readonly TestedRevision[]
   /** A mistake of the user's client that makes the history untrue. */
   readonly mistake?: string | undefined
   /** Whether a write was acknowledged while work that it had started was still running. */
   readonly hasUnawaitedWork: boolean
   /** Why the run did not reach its end. */
   readonly interruptions: readonly string[]
+}
+
+export interface OtherValues {
+  /** The number of values that were stored before the run. */
+  readonly earlierCount: number
+  /** Those of them that no replica has. */
+  readonly lost: ValueSample
+  /** By replica, those of them that only other replicas have. Replicas that lack none are left out. */
+  readonly lacking: Readonly<Record<string, ValueSample>>
+  /** By replica, the values that no client has written. Replicas without any are left out. */
+  readonly unexpected: Readonly<Record<string, ValueSample>>
+}
+
+export interface ValueSample {
+  readonly count: number
+  /** The first few values. */
+  readonly examples: readonly string[]
+}
+
+export interface TestedRevision {
+  /** The pods' `controller-revision-hash` or `pod-template-hash`. A pod without a controller has none. */
+  readonly revision?: string | undefined
+  /** The image of each container, with the `imageID` that the kubelet reported. */
+  readonly images: readonly { readonly name: string; readonly id?: string | undefined }[]
+  readonly replicas: readonly string[]
 }
 
 /** A write, or an operation of the user's model. While it is pending, it is `unknown` and has no error. */
@@ -57,6 +87,8 @@ export interface InjectedFault extends Span {
   readonly durationMs: number
   /** The replicas that the fault touched. If none, and the application may be Skedia's API, its targets. */
   readonly touched: readonly string[]
+  /** Absent if nothing watched the fault, as before release 0.10.0. Such a fault counts. */
+  readonly witness?: WitnessReport | undefined
 }
 
 /** A volume of a replica, shortly before the first fault. */

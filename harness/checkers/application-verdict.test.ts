@@ -21,6 +21,11 @@ const kill: InjectedFault = {
   touched: ['pod/a'],
 }
 const cut: InjectedFault = { ...kill, kind: 'power-cut', touched: ['pod/a', 'pod/b'] }
+const unnoticed: InjectedFault = {
+  ...kill,
+  kind: 'full-disk',
+  witness: { isSeen: false, text: 'no write failed' },
+}
 const disk: VolumeUse = { replica: 'pod/a', name: 'data', isDisk: true, isWritten: true }
 const scratch: VolumeUse = { ...disk, name: 'scratch', isDisk: false }
 const failure = { atMs: 9000, message: 'refused', isMistake: false }
@@ -121,6 +126,12 @@ const verdicts: readonly (readonly [string, Case, RegExp])[] = [
     { faults: [{ ...kill, touched: [] }] },
     /^unknown: no fault touched a replica/,
   ],
+  [
+    'the only fault lacks its witness',
+    { faults: [unnoticed] },
+    /^unknown: the full-disk at 1.0 s does not count, because no write failed; to make it count, store larger/,
+  ],
+  ['another fault has its witness', { faults: [kill, unnoticed] }, /^held$/],
   ['the writes had stopped', { writesMs: [100, 2500] }, /^unknown: the writes had stopped/],
   [
     'the read came too early',
@@ -174,6 +185,7 @@ const warnings: readonly (readonly [string, Case, RegExp])[] = [
   ],
   ['all faults are power-offs', { faults: [{ ...cut, kind: 'power-off' }] }, /power-off keeps data/],
   ['one fault is a power-off', { faults: [kill, { ...cut, kind: 'power-off' }] }, /^$/],
+  ['one fault lacks its witness', { faults: [kill, unnoticed] }, /full-disk at 1.0 s does not count/],
   ['an unawaited write is lost', { hasUnawaitedWork: true, lostMs: [900] }, /lacks no await/],
 ]
 

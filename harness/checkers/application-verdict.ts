@@ -4,23 +4,26 @@
  *
  *     the client has made a mistake                                          inconclusive
  *     no replica has an acknowledged write                                   violated: lost-writes
+ *     no replica has a value that was stored before the run                  violated: lost-writes
+ *     a replica has a value that nobody wrote                                violated: unexpected-values
  *     the replicas still differ at the timeout                               violated: divergence
  *     the application fails after the faults, and no read succeeds           violated: recovery
  *     the run was interrupted, or the application failed without a fault     inconclusive
  *     no fault touched a replica                                             inconclusive
+ *     no fault that touched a replica had its witness                        inconclusive
  *     the writes had stopped before the first fault                          inconclusive
  *     no operation, or no read of the writes, succeeded after the faults     inconclusive
  *     a power cut met data that is on no disk of a claim                     inconclusive
  *     otherwise                                                              held
  *
- * A run can have all three violations. `withinRun` adds those of a model.
+ * A run can have all of these violations. `withinRun` adds those of a model.
  */
 import { hasHarm } from '../../lib/faults/fault.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { counted, listed } from '../../lib/trace/wording.ts'
 import { type History, isOk, mayWrite, type OkOperation } from '../history/history.ts'
-import type { ApplicationRecord } from './application-record.ts'
-import { type Coverage, coverageOf, stoppedWrites } from './coverage.ts'
+import type { ApplicationRecord, ValueSample } from './application-record.ts'
+import { type Coverage, coverageOf, countsAsTested, missingWitnesses, stoppedWrites } from './coverage.ts'
 import { checkLostWrites } from './lost-writes.ts'
 import { type Verdict, verdictOf, type Violation } from './verdict.ts'
 
@@ -51,10 +54,10 @@ export function judgeApplication(
   const verdict = mistake
     ? verdictOf([], [`the client has a mistake: ${mistake}`])
     : verdictOf(
-        [...writes.violations, ...divergence(facts), ...failedRecovery(facts)],
+        [...writes.violations, ...otherValues(facts), ...divergence(facts), ...failedRecovery(facts)],
         [...new Set([...doubtsOf(facts), ...writes.doubts])],
       )
-  const coverage = coverageOf(record, verdict.result)
+  const coverage = coverageOf(record, verdict)
   const warnings = [...coverage.warnings, ...warningsOf(facts, verdict)]
   return { ...verdict, coverage: { ...coverage, warnings } }
 }
@@ -78,9 +81,39 @@ function impossibleAcknowledgements(facts: Facts, loss: Violation): string | und
     : `write reported success for ${counted(length, 'value')} while no replica was running; it must throw or return false when it fails`
 }
 
-function divergence({ lacking, lastRead }: Facts): readonly Violation[] {
+function otherValues({ otherValues: values, lastRead }: Facts): readonly Violation[] {
+  if (values === undefined || lastRead === undefined) return []
+  const { earlierCount, lost, unexpected } = values
+  const atRead = { atMs: lastRead.returnMs, operations: [] }
+  const violations: Violation[] = []
+  if (lost.count > 0) {
+    const message = `${lost.count} of ${counted(earlierCount, 'value')} stored before this run ${lost.count === 1 ? 'is' : 'are'} missing from the last read: ${examplesOf(lost)}`
+    violations.push({ checker: 'lost-writes', message, ...atRead })
+  }
+  const holders = Object.entries(unexpected).map(
+    ([name, sample]) =>
+      `${name} has ${counted(sample.count, 'value')} that no client wrote: ${examplesOf(sample)}`,
+  )
+  if (holders.length > 0)
+    violations.push({ checker: 'unexpected-values', message: holders.join('; '), ...atRead })
+  return violations
+}
+
+function examplesOf({ count, examples }: ValueSample): string {
+  return [...examples.map((value) => JSON.stringify(value)), ...(count > examples.length ? ['…'] : [])].join(
+    ', ',
+  )
+}
+
+function divergence({ lacking, otherValues: values, lastRead }: Facts): readonly Violation[] {
   if (lacking === undefined || lastRead === undefined) return []
-  const lacks = Object.entries(lacking).map(([name, ids]) => `${name} lacks ${counted(ids.length, 'write')}`)
+  const lacks = [
+    ...Object.entries(lacking).map(([name, ids]) => `${name} lacks ${counted(ids.length, 'write')}`),
+    ...Object.entries(values?.lacking ?? {}).map(
+      ([name, sample]) =>
+        `${name} lacks ${counted(sample.count, 'value')} from before this run (${examplesOf(sample)})`,
+    ),
+  ]
   const message = `the replicas stay different after the faults: ${lacks.join(', ')}`
   return [{ checker: 'divergence', message, atMs: lastRead.returnMs, operations: [], lacking }]
 }
@@ -110,6 +143,7 @@ function doubtsOf(facts: Facts): readonly string[] {
     faults.length > 0 &&
       faults.every(({ touched }) => touched.length === 0) &&
       `no fault touched a replica, or separated one from another; the replicas are ${listed(replicas)}`,
+    ...(faults.some(countsAsTested) ? [] : missingWitnesses(facts)),
     stoppedWrites(facts),
     faults.length > 0 &&
       !failure &&
@@ -132,7 +166,9 @@ function dataOutsideClaims({ faults, volumes }: Facts): string | undefined {
 
 function warningsOf(facts: Facts, { result, violations }: Verdict): readonly string[] {
   const { failure, lastRead } = facts
-  const lost = violations.some(({ checker }) => checker === 'lost-writes')
+  const lost = violations.some(
+    ({ checker, operations }) => checker === 'lost-writes' && operations.length > 0,
+  )
   const foundCount = lastRead?.outcome.results.flat().length ?? 0
   return [
     ...(failure ? [] : facts.unready.map((text) => `at the end, ${text}`)),

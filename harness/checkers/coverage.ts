@@ -1,8 +1,10 @@
 /** What a run of an application has tested: who succeeded when, and what its faults could not reveal. */
-import { hasHarm } from '../../lib/faults/fault.ts'
+import { hasHarm, witnessOfKind } from '../../lib/faults/fault.ts'
+import { witnesses } from '../../lib/faults/witness.ts'
+import { defined } from '../../lib/platform/assert.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Span } from '../../lib/trace/trace.ts'
-import { byName, duration, listed, patternOf } from '../../lib/trace/wording.ts'
+import { byName, duration, listed, moment, patternOf } from '../../lib/trace/wording.ts'
 import type { ApplicationRecord, Attempt, InjectedFault } from './application-record.ts'
 import type { Verdict } from './verdict.ts'
 
@@ -26,7 +28,7 @@ export interface Coverage {
   readonly warnings: readonly string[]
 }
 
-export function coverageOf(record: ApplicationRecord, result: Verdict['result']): Coverage {
+export function coverageOf(record: ApplicationRecord, { result, violations }: Verdict): Coverage {
   const { attempts, faults } = record
   const span = spanOf(faults)
   const clients = [...new Set(attempts.map(({ client }) => client))].sort(byName).map((client) => {
@@ -44,9 +46,31 @@ export function coverageOf(record: ApplicationRecord, result: Verdict['result'])
       !late.some(isAcknowledged) &&
       !record.failure &&
       'no write succeeded after the faults; the clients may not have reconnected',
+    ...(faults.some(countsAsTested) ? missingWitnesses(record) : []),
     result === 'held' && syncWarning(record),
   ].filter((warning) => typeof warning === 'string')
-  return { clients, longestOutage: longestOutageOf(attempts), limits: limitsOf(record), warnings }
+  const hasLostData = violations.some(({ checker }) => checker === 'lost-writes')
+  return {
+    clients,
+    longestOutage: longestOutageOf(attempts),
+    limits: limitsOf(record, hasLostData),
+    warnings,
+  }
+}
+
+/** Whether the fault has touched a replica, and did not lack its witness. */
+export function countsAsTested({ touched, witness }: InjectedFault): boolean {
+  return touched.length > 0 && witness?.isSeen !== false
+}
+
+/** For each fault of a replica that lacks its witness, what would make it count. */
+export function missingWitnesses({ faults }: ApplicationRecord): readonly string[] {
+  return faults
+    .filter((fault) => fault.touched.length > 0 && !countsAsTested(fault))
+    .map(({ kind, startMs, witness }) => {
+      const wanted = defined(witnessOfKind(kind), `the witness of ${kind}`)
+      return `the ${kind} at ${moment(startMs, 1)} does not count, because ${witness?.text}; to make it count, ${witnesses[wanted]}`
+    })
 }
 
 /** A secondary refuses writes. That is normal as long as it responds, and another client succeeds. */
@@ -154,15 +178,16 @@ function longestOutageOf(attempts: readonly Attempt[]): Span {
   return longest
 }
 
-function limitsOf({ faults, replicas }: ApplicationRecord): readonly string[] {
-  const hits = faults.filter(({ touched }) => touched.length > 0)
+function limitsOf({ faults, replicas }: ApplicationRecord, hasLostData: boolean): readonly string[] {
+  const hits = faults.filter(countsAsTested)
   const limitOf = (bug: string, name: string, own: readonly InjectedFault[]): string | [] => {
     if (own.length === 0) return `${bug} (no ${name} of a replica)`
     const together = own.map(
       (one) =>
         new Set(own.filter((other) => beginsDuring(one, other)).flatMap(({ touched }) => touched)).size,
     )
-    const isJoint = replicas.length === 1 || together.some((count) => count > 1)
+    // A run that has lost data may have revealed the bug although a replica survived.
+    const isJoint = hasLostData || replicas.length === 1 || together.some((count) => count > 1)
     return isJoint ? [] : `${bug} if another replica survives (one ${name} at a time)`
   }
   const crashes = hits.filter(({ kind }) => hasHarm(kind, 'crash', 'power-loss'))

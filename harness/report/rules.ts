@@ -45,6 +45,7 @@ const rules: ReadonlyMap<string, string> = new Map(
     witness:
       'Every response agrees with the sequence of revisions that watches have reported, and with real time.',
     'lost-writes': 'A write that was acknowledged is found by every read that begins later.',
+    'unexpected-values': 'A read returns only values that a client has written.',
     watches: 'A watch delivers every change of its keys exactly once, in the order of revisions.',
     leases: 'A lease and its keys end together, and not before its time to live has passed.',
     'list-append':

@@ -1,7 +1,8 @@
 /** Formats a run as text, for the terminal and the report. */
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { describeLoss, lossesOf } from '../../lib/trace/losses.ts'
-import { counted, duration, moment } from '../../lib/trace/wording.ts'
+import { counted, duration, listed, moment } from '../../lib/trace/wording.ts'
+import type { TestedRevision } from '../checkers/application-record.ts'
 import { periods } from '../checkers/coverage.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import { callOf, describeOperation } from '../history/describe.ts'
@@ -168,7 +169,12 @@ export function coverageNotes(run: Run): readonly string[] {
 }
 
 /** The faults that an application has suffered, their cost, and what they cannot reveal. */
-function applicationNotes({ verdict: { coverage }, strikes, endMs: runEndMs }: Run): readonly string[] {
+function applicationNotes({
+  verdict: { coverage },
+  application,
+  strikes,
+  endMs: runEndMs,
+}: Run): readonly string[] {
   if (coverage === undefined) return []
   const {
     longestOutage: { startMs, endMs },
@@ -176,14 +182,24 @@ function applicationNotes({ verdict: { coverage }, strikes, endMs: runEndMs }: R
   } = coverage
   const describe = (one: Injection): string => {
     const lastedMs = Math.round(one.endMs - one.startMs)
-    const evidence = one.endMs === runEndMs ? 'still active' : (one.evidence ?? 'no effect was seen')
-    return `${describeFault(one)}${lastedMs > 0 ? ` for ${lastedMs} ms` : ''}${evidence === 'applied' ? '' : `: ${evidence}`}`
+    const seen = [one.evidence ?? (one.witness ? undefined : 'no effect was seen'), one.witness?.text]
+    const facts =
+      one.endMs === runEndMs
+        ? ['still active']
+        : [...new Set(seen)].filter((fact) => fact && fact !== 'applied')
+    return `${describeFault(one)}${lastedMs > 0 ? ` for ${lastedMs} ms` : ''}${facts.length > 0 ? `: ${facts.join('; ')}` : ''}`
   }
   return [
+    ...(application?.revisions ?? []).map(describeRevision),
     ...strikes.map((one) => `Fault at ${moment(one.startMs, 1)}: ${describe(one)}.`),
     `The longest time without a successful write was ${duration(endMs - startMs)}, from ${moment(startMs, 1)}.`,
     ...(limits.length > 0 ? [`This run cannot reveal ${limits.join(', or ')}.`] : []),
   ]
+}
+
+function describeRevision({ revision, images, replicas }: TestedRevision): string {
+  const names = listed([...new Set(images.map(({ name }) => name))])
+  return `${listed(replicas)} ran ${names}${revision === undefined ? '' : `, at the revision ${revision}`}.`
 }
 
 /** The findings, and for an application also what was tested and where its report is. */

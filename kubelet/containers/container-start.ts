@@ -2,6 +2,7 @@
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { Container, ObjectReference } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
+import { sleep } from '../../lib/platform/clock.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import { containerSpecOf } from './container-spec.ts'
 import { ContainerConfigError, containerEnvironment } from './environment.ts'
@@ -36,6 +37,8 @@ export type StartResult =
   /** The container could not be created. */
   | { readonly waiting: Waiting; readonly isQuick: boolean }
 
+const holdPollMs = 50
+
 /** The id is deterministic, so the same attempt can never be created twice. */
 export function containerIdOf(context: WorkerContext, podUid: string, name: string, attempt: number): string {
   const bytes = context.platform.crypto.digest(`${podUid}/${name}/${attempt}`)
@@ -57,6 +60,12 @@ export async function startContainer(context: WorkerContext, request: StartReque
   const id = containerIdOf(context, request.pod.metadata.uid, container.name, request.attempt)
   try {
     const spec = await specFor(context, request, id)
+    // Nothing is awaited between the last check and `create`, so a fault sees every start that it has missed.
+    while (host.isPodHeld(request.pod)) {
+      if (request.hookSignal.aborted)
+        return { waiting: { reason: 'ContainerCreating', message: '' }, isQuick: true }
+      await sleep(context.platform.clock, holdPollMs, signal)
+    }
     for (const note of await context.metrics.runtime('create_container', () => host.runtime.create(spec)))
       events.eventFor(reference, 'Warning', 'LimitedByNode', note)
   } catch (error) {

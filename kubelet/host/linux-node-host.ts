@@ -14,6 +14,7 @@ import { resolverText } from '../../lib/platform/host/resolver-file.ts'
 import { LinuxCsiHost } from '../csi/linux-csi-host.ts'
 import { resolveCdi } from '../devices/cdi.ts'
 import type { DeviceGrant } from '../devices/messages.ts'
+import { readHeldPods } from '../state/held-pods.ts'
 import { isPodUid } from '../state/ids.ts'
 import { openImageStore } from '../images/index.ts'
 import { PullRecords } from '../images/pull-records.ts'
@@ -186,6 +187,7 @@ export function linuxMachineOf(
     storage: new LinuxStorageHost({ files, processes, rootDir, createsDisks: options.createsDisks }),
     csi: new LinuxCsiHost({ files, processes, rootDir }),
     checkpoints: createFileCheckpoints(platform, `${rootDir}/checkpoints`),
+    isPodHeld: ({ metadata }) => readHeldPods(files, rootDir).includes(metadata.uid),
     facts: async () => facts,
     usage: () => machineUsage(platform, rootDir),
     resolvConf: () => resolverText(files, options.dnsRelay),

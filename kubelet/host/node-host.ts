@@ -75,6 +75,8 @@ export interface NodeHost<Runtime = OciRuntime | RemoteRuntime> {
   readonly checkpoints: PodCheckpoints
   /** Replaces CDI device names with what they stand for. Absent if the runtime does that itself. */
   resolveCdi?(grant: DeviceGrant): DeviceGrant
+  /** Whether an injected fault keeps the pod down or frozen. No container of such a pod may start. */
+  isPodHeld(pod: Pod): boolean
   facts(): Promise<MachineFacts>
   usage(): Promise<MachineUsage>
   /** The usage of all the node's pods. Absent unless the node shares its host, and has cgroups. */

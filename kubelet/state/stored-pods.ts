@@ -90,6 +90,35 @@ export async function signalPods(
   }
 }
 
+/** By pid, the CPU time that each process of the pods has spent in its own code, in ticks of 10 ms. */
+export function cpuTicksOf(host: Host, pods: readonly StoredPod[]): ReadonlyMap<number, number> {
+  const ticks = new Map<number, number>()
+  for (const pid of processesOf(
+    host,
+    pods.flatMap((pod) => pod.containers),
+  )) {
+    try {
+      // The fields after the program's name begin with the third, and `utime` is the 14th; see proc(5).
+      const stat = host.files.readText(`/proc/${pid}/stat`)
+      ticks.set(pid, Number(stat.slice(stat.lastIndexOf(') ') + 2).split(' ')[11]))
+    } catch (error) {
+      if (!(error instanceof FilesError)) throw error // otherwise the process has just exited
+    }
+  }
+  return ticks
+}
+
+/** Whether the kubelet has created a container of one of these pods, and has not finished starting it. */
+export function isStartingContainer(files: Host['files'], rootDir: string, uids: readonly string[]): boolean {
+  const directory = `${rootDir}/containers`
+  return (files.exists(directory) ? files.list(directory) : []).some((id) => {
+    const stored = readContainer(files, `${directory}/${id}`)
+    return (
+      stored && uids.includes(stored.record.owner.podUid) && stored.startedAtMs === undefined && !stored.end
+    )
+  })
+}
+
 /** Counts a power loss, which changes the boot id that the node's next kubelet sees. See `own-state.ts`. */
 export function recordPowerLoss(files: Host['files'], rootDir: string): void {
   if (files.exists(rootDir)) files.write(`${rootDir}/power-losses`, '.', { append: true })

@@ -1,4 +1,5 @@
 /** The life of a component: opens the health endpoint, starts it, and shuts it down on request. */
+import type { SimulatedPodFaults } from '../platform/simulated-pod-faults.ts'
 import { CliError, type ErrorCode } from './cli-error.ts'
 import { fullDiskFixes, readOnlyDiskFix } from './disk-fixes.ts'
 import { listenHealth, listenMetrics, type HealthSource } from './health-server.ts'
@@ -25,8 +26,8 @@ export interface RunningComponent extends Component, Pick<HealthSource, 'probe'>
   detail?(): unknown
   /** Shown by `skedia status` and the dashboard. */
   problems?(): readonly Problem[]
-  /** The fault `kill pod/…`, for pods that exist only in this process. False if it runs no such pod. */
-  readonly killPod?: ((target: string) => Promise<boolean>) | undefined
+  /** Set for a kubelet whose pods are simulated. */
+  readonly podFaults?: SimulatedPodFaults | undefined
 }
 
 export interface ComponentRun {
@@ -141,7 +142,9 @@ async function openHealth(
       detail: () => component()?.detail?.(),
       problems: () => problemsOf(platform, run.name, component()),
       actions: new Map(faults?.actions)
-        .set('kill-pod', (pod) => component()?.killPod?.(String(pod)))
+        .set('kill-pod', (pod) => component()?.podFaults?.kill(String(pod)))
+        .set('hold-pods', (pods) => component()?.podFaults?.hold([pods].flat().map(String)))
+        .set('is-pod-running', (pod) => component()?.podFaults?.isRunning(String(pod)))
         .set('bequeath-sockets', (port) =>
           platform.processes.bequeathSockets?.({ host: '127.0.0.1', port: Number(port) }),
         ),

@@ -106,7 +106,13 @@ export function targetedSchedules(options: {
     .map(([faults, share, percent]) => {
       const durationMs = Math.ceil(share * timeMs)
       const atMs = Math.floor(((timeMs - durationMs) * percent) / 100)
-      return faults.map((fault): Fault => ({ ...fault, atMs, durationMs }))
+      // Half of the killed pods restart at once. A primary that is back before the failover, but without its
+      // data, can make its replicas discard theirs.
+      const restartsAtOnce = ({ kind, target }: UntimedFault): boolean =>
+        kind === 'kill' && parseTarget(target).kind === 'pod' && percent % 2 === 0
+      return faults.map(
+        (fault): Fault => ({ ...fault, atMs, durationMs: restartsAtOnce(fault) ? 0 : durationMs }),
+      )
     })
   const lists = fc.array(timed, { minLength: 1, maxLength: countMax, size: 'max' })
   const sorted = lists.map((groups) =>

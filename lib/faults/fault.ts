@@ -3,6 +3,7 @@
  * JSON, and it runs both in the simulation and on real processes.
  */
 import { type FaultTarget, parseTarget, processKindOf } from './active/fault-target.ts'
+import type { Witness, WitnessReport } from './witness.ts'
 
 /**
  * A process name (`m2`, `a1`), one of `roles`, which is resolved when the fault begins, or a machine, node,
@@ -123,11 +124,19 @@ export type Driver =
  */
 type Harm = 'crash' | 'power-loss' | 'freeze' | 'partition' | 'bad-network' | 'other'
 
-type KindRow = { readonly fields?: Record<string, Parameter<unknown>> } & (
-  | { readonly drivers: readonly Exclude<Driver, 'real-pods' | 'simulated-pods'>[]; readonly harm?: Harm }
+type KindRow = {
+  readonly fields?: Record<string, Parameter<unknown>>
+} & ( // No run of a user's application can have these kinds, so they need no witness.
+  | { readonly drivers: readonly ('simulation' | 'life')[]; readonly harm?: Harm; readonly witness?: Witness }
+  | {
+      readonly drivers: readonly Exclude<Driver, 'real-pods' | 'simulated-pods'>[]
+      readonly harm?: Harm
+      readonly witness: Witness
+    }
   | {
       readonly drivers: readonly ['real-pods', ...Driver[]]
       readonly harm: Harm
+      readonly witness: Witness
       /** The targets that a user can name. */
       readonly takes: readonly FaultTarget['kind'][]
       /** Follows the name of the target in `skedia status`. */
@@ -140,10 +149,11 @@ type KindRow = { readonly fields?: Record<string, Parameter<unknown>> } & (
  * compiler demands of each driver all follow from this table.
  */
 export const faultKinds = {
-  /** SIGKILL. The process starts again when the fault ends. */
+  /** SIGKILL. The process, or the containers of the pod, start again when the fault ends. */
   kill: {
     drivers: ['real-pods', 'simulated-pods', 'members', 'simulation', 'life'],
     harm: 'crash',
+    witness: 'stayed-down',
     takes: ['process', 'pod'],
     state: 'is down',
   },
@@ -153,6 +163,7 @@ export const faultKinds = {
   'power-off': {
     drivers: ['real-pods', 'simulated-pods'],
     harm: 'power-loss',
+    witness: 'stayed-down',
     takes: ['machine', 'node'],
     state: 'has no power',
   },
@@ -160,6 +171,7 @@ export const faultKinds = {
   'power-cut': {
     drivers: ['real-pods', 'members', 'simulation', 'life'],
     harm: 'power-loss',
+    witness: 'stayed-down',
     takes: ['machine', 'node'],
     state: 'has no power after a power cut',
   },
@@ -167,6 +179,7 @@ export const faultKinds = {
   pause: {
     drivers: ['real-pods', 'simulated-pods', 'members', 'simulation', 'life'],
     harm: 'freeze',
+    witness: 'no-cpu-time',
     takes: ['process', 'machine', 'node', 'pod'],
     state: 'is frozen',
   },
@@ -176,6 +189,7 @@ export const faultKinds = {
     fields: { direction: choice(['both', 'both', 'inbound', 'outbound']) },
     drivers: ['real-pods', 'simulated-pods', 'fault-port', 'simulation', 'life'],
     harm: 'partition',
+    witness: 'dropped-packets',
     takes: ['process', 'machine', 'node', 'pod'],
     state: 'is cut off',
   },
@@ -184,25 +198,37 @@ export const faultKinds = {
     fields: { size: wholeNumber(1, 6, [1]) },
     drivers: ['real-pods', 'simulated-pods', 'fault-port', 'simulation'],
     harm: 'partition',
+    witness: 'dropped-packets',
     takes: ['process', 'machine', 'node', 'pod'],
     state: 'separates',
   },
   /**
    * How a schedule spells a `partition` into named groups: the target `with` others, and the group `from`.
    */
-  split: { fields: { with: group([]), from: group(['rest']) }, drivers: [], harm: 'partition' },
+  split: {
+    fields: { with: group([]), from: group(['rest']) },
+    drivers: [],
+    harm: 'partition',
+    witness: 'dropped-packets',
+  },
   /** Two halves of the members reach each other only through the target. */
-  bridge: { drivers: ['fault-port', 'simulation'], harm: 'partition' },
+  bridge: { drivers: ['fault-port', 'simulation'], witness: 'counted-hits', harm: 'partition' },
   /** Each member reaches a different majority. */
-  ring: { drivers: ['fault-port', 'simulation'], harm: 'partition' },
+  ring: { drivers: ['fault-port', 'simulation'], witness: 'counted-hits', harm: 'partition' },
   /** Cuts one direction of one link. Raft messages are lost. */
-  cut: { fields: { to: processOrRole }, drivers: ['fault-port', 'simulation'], harm: 'partition' },
+  cut: {
+    fields: { to: processOrRole },
+    drivers: ['fault-port', 'simulation'],
+    witness: 'counted-hits',
+    harm: 'partition',
+  },
   /** Like `cut`, but Raft messages arrive when the fault ends. */
   clog: { fields: { to: processOrRole }, drivers: ['simulation'] },
   drop: {
     fields: { percent },
     drivers: ['real-pods', 'simulation'],
     harm: 'bad-network',
+    witness: 'dropped-packets',
     takes: ['machine', 'node', 'pod'],
     state: 'loses packets',
   },
@@ -210,6 +236,7 @@ export const faultKinds = {
     fields: { delayMs },
     drivers: ['real-pods', 'fault-port', 'simulation'],
     harm: 'bad-network',
+    witness: 'delayed-packets',
     takes: ['machine', 'node', 'pod'],
     state: 'has a slow network',
   },
@@ -221,13 +248,14 @@ export const faultKinds = {
   'stale-apiserver': { drivers: ['simulation'] },
 
   /** Each sync takes `delayMs` longer. */
-  'slow-disk': { fields: { delayMs }, drivers: ['fault-port', 'simulation'] },
+  'slow-disk': { fields: { delayMs }, drivers: ['fault-port', 'simulation'], witness: 'counted-hits' },
   /** No sync returns until the fault ends. The process keeps running. */
-  'hung-disk': { drivers: ['fault-port', 'simulation'] },
+  'hung-disk': { drivers: ['fault-port', 'simulation'], witness: 'counted-hits' },
   /** Writes fail with ENOSPC. */
   'full-disk': {
     drivers: ['real-pods', 'members', 'simulation', 'life'],
     harm: 'other',
+    witness: 'refused-write',
     takes: ['machine', 'node', 'pod', 'volume'],
     state: 'has a full volume',
   },
@@ -237,6 +265,7 @@ export const faultKinds = {
   'bit-flip': {
     drivers: ['real-pods', 'simulation'],
     harm: 'crash',
+    witness: 'flipped-bit',
     takes: ['machine', 'node', 'pod', 'volume'],
     state: 'has a flipped bit',
   },
@@ -245,11 +274,13 @@ export const faultKinds = {
   'clock-jump': {
     fields: { offsetMs: wholeNumber(-1e12, 1e12, [2000, -2000, hourMs, -hourMs]) },
     drivers: ['fault-port', 'simulation'],
+    witness: 'counted-hits',
   },
   /** Clocks and timers run at this rate; 100 is true time. */
   'clock-drift': {
     fields: { ratePercent: wholeNumber(1, 1000, [10, 50, 95, 105, 200]) },
     drivers: ['fault-port', 'simulation'],
+    witness: 'counted-hits',
   },
   /** Timers fire up to `delayMs` late, so that other events come between two steps of the process. */
   'late-timers': { fields: { delayMs: wholeNumber(0, hourMs, [1, 5, 30]) }, drivers: ['simulation'] },
@@ -351,6 +382,8 @@ export interface Injection {
   readonly endMs: number
   /** Evidence that it took effect, such as `41 frames lost`, if there is any. */
   readonly evidence?: string | undefined
+  /** Set once the fault has ended, by a target that watches its faults. */
+  readonly witness?: WitnessReport | undefined
 }
 
 /** A user or a newer release can name a kind that has no row. */
@@ -358,6 +391,10 @@ const rows: ReadonlyMap<string, KindRow> = new Map(Object.entries(faultKinds))
 
 export function fieldsOfKind(kind: string): Record<string, Parameter<unknown>> {
   return rows.get(kind)?.fields ?? {}
+}
+
+export function witnessOfKind(kind: string): Witness | undefined {
+  return rows.get(kind)?.witness
 }
 
 export function hasHarm(kind: string, ...harms: readonly Harm[]): boolean {

@@ -5,6 +5,7 @@
 import { type Clock, sleep } from '../platform/clock.ts'
 import type { Fault, Injection, Schedule, UntimedFault } from './fault.ts'
 import { type Target, type Undo, UnsupportedFault } from './target.ts'
+import { mergedReport } from './witness.ts'
 
 export interface NemesisOptions {
   readonly clock: Clock
@@ -140,7 +141,9 @@ export class Nemesis {
           .map(async ({ fault, injection, undos }) => {
             const seen = await Promise.all(undos.map(async (undo) => undo?.().catch(keepError)))
             const endMs = Math.min(clock.monotonicMs(), observedIn(undos)?.endMs ?? Number.POSITIVE_INFINITY)
+            const witness = mergedReport(undos.map((undo) => undo?.observed?.witness))
             Object.assign(injection, {
+              ...(witness && { witness }),
               endMs,
               evidence: [...new Set(seen.filter(Boolean))].join(', ') || undefined,
             })

@@ -1,5 +1,6 @@
 /** What `Nemesis` injects faults into: a cluster, bare store members or a simulation. */
 import type { ProcessOrRole, Trigger, UntimedFault } from './fault.ts'
+import type { WitnessReport } from './witness.ts'
 
 export interface Target {
   /** The processes that a name or role stands for at this moment. There may be none. */
@@ -20,8 +21,12 @@ export interface Target {
  */
 export interface Undo {
   (): Promise<string | void>
-  /** Set if the target knows the times better than its caller. `endMs` is final after the call. */
-  readonly observed?: { readonly startMs: number; readonly endMs: number }
+  /** Set if the target watches the fault itself. `endMs` and `witness` are final after the call. */
+  readonly observed?: {
+    readonly startMs: number
+    readonly endMs: number
+    readonly witness?: WitnessReport | undefined
+  }
 }
 
 export class UnsupportedFault extends RangeError {

@@ -35,6 +35,7 @@ const slowTests = new Set([
   'controllers/manager.test.ts',
   'cluster/dashboard/page.test.ts',
   'harness/real/application/application-run.test.ts',
+  'harness/real/application/held.test.ts',
   'harness/real/application/known-verdicts.test.ts',
   'test/corpus/corpus.test.ts',
   'harness/real/run-check.test.ts',

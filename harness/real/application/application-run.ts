@@ -7,15 +7,15 @@ import { clusterPaths } from '../../../cluster/definition/cluster-file.ts'
 import { type ClusterInternals, clusterInternals } from '../../../cluster/library/internals.ts'
 import { fieldOf, trusted } from '../../../lib/api/meta/json.ts'
 import type { Pod } from '../../../lib/api/types.ts'
-import { completed, type Schedule, type WrittenSchedule } from '../../../lib/faults/fault.ts'
+import { completed, type Injection, type Schedule, type WrittenSchedule } from '../../../lib/faults/fault.ts'
+import type { WitnessReport } from '../../../lib/faults/witness.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { withAnySignal } from '../../../lib/platform/async/signals.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
 import { propertiesOf } from '../../../lib/platform/narrowing.ts'
-import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { warn, warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
 import { duration } from '../../../lib/trace/wording.ts'
-import type { ApplicationRecord, Attempt, VolumeUse } from '../../checkers/application-record.ts'
+import type { ApplicationRecord, Attempt, OtherValues, VolumeUse } from '../../checkers/application-record.ts'
 import { judgeApplication } from '../../checkers/application-verdict.ts'
 import type { SearchLimits } from '../../checkers/engine/budget.ts'
 import type { Model } from '../../checkers/models/model.ts'
@@ -36,9 +36,12 @@ import {
 } from './client-results.ts'
 import { Evidence } from './evidence.ts'
 import { FaultLog } from './fault-log.ts'
+import { witnessInRun } from './fault-witness.ts'
 import { placeOf, PodObserver, podTarget, UnreadyPods } from './pod-observer.ts'
 import type { RecordedCluster, Recorder, RecorderOptions } from './recorder.ts'
 import { ReplicaVolumes } from './replica-volumes.ts'
+import { revisionsOf } from './revisions.ts'
+import { EarlierValues, nextValue } from './values.ts'
 
 const tailMs = 1_000
 /** The polling interval of everything that only waits for the application. */
@@ -51,7 +54,6 @@ const acknowledged = { type: 'ok', revision: 0, succeeded: true, results: [] } a
 const readTypes: readonly unknown[] = ['read', 'get', 'contains']
 /** The property of a recorder's `operations` that leads back to the recorder. */
 const recorderKey = Symbol('recorder')
-let lastValue: number | undefined
 
 /** @throws RangeError */
 export function recorder<Input = unknown, Output = unknown>(
@@ -67,7 +69,10 @@ export function recorderOf(operations: unknown): Pick<Recorder, 'result'> | unde
 }
 
 /** What the recorder learns in the course of a run, apart from the operations and the faults. */
-type Notes = Pick<ApplicationRecord, 'failure' | 'lacking' | 'mistake' | 'hasUnawaitedWork' | 'interruptions'>
+type Notes = Pick<
+  ApplicationRecord,
+  'failure' | 'lacking' | 'otherValues' | 'mistake' | 'hasUnawaitedWork' | 'interruptions'
+>
 
 export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   lastWriteError: unknown
@@ -83,6 +88,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   readonly #evidence: Evidence
   readonly #attempts: (Attempt & { readonly call?: { readonly input: Input } | undefined })[] = []
   readonly #faults: FaultLog
+  readonly #earlier = new EarlierValues()
   readonly #notes: { -readonly [Name in keyof Notes]: Notes[Name] } = {
     hasUnawaitedWork: false,
     interruptions: [],
@@ -167,6 +173,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       const found = valuesOf(await this.untilRecovered(() => this.#savingIfHung('the read', perform())))
       const written = this.#writeIds()
       requireUnchanged(found, new Set(written.keys()))
+      if (this.#testedPods === undefined) this.#judgeOtherValues(found, written)
       const entries = found
         .filter((value) => written.has(value))
         .map((value) => ({ key: prefix + value, value, createRevision: 0, modRevision: 0, version: 0 }))
@@ -232,12 +239,24 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     this.#notes.lacking = Object.fromEntries(lacking.filter(([, ids]) => ids.length > 0))
   }
 
+  noteOtherValues(values: OtherValues | undefined): void {
+    this.#notes.otherValues = values
+  }
+
   /** Carries out the option `syncDisks`. @returns whether this call has synced */
   async syncDisksOnce(): Promise<boolean> {
     if (!this.#options.syncDisks || this.#hasSynced) return false
     this.#hasSynced = true
     await this.#volumes?.sync()
     return true
+  }
+
+  /** A recorder's first read, if it precedes all writes and faults, shows what was stored before the run. */
+  #judgeOtherValues(found: readonly string[], written: ReadonlyMap<string, number>): void {
+    const reads = new Map([['the application', new Set(found)]])
+    if (this.#faults.schedules.length === 0 && written.size === 0) this.#earlier.note(reads)
+    // The operations of a model can store and remove anything.
+    else if (this.#recorder.calls.length === 0) this.noteOtherValues(this.#earlier.judge(reads, written))
   }
 
   async #play(faults: Schedule, clients: readonly (() => unknown)[]): Promise<void> {
@@ -330,7 +349,9 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
         .join('; '),
       history,
       checkOptions: { model: 'set' },
-      strikes: this.#faults.strikes(endMs),
+      strikes: this.#faults
+        .strikes(endMs)
+        .map((injection, at) => withWitness(injection, record.faults[at]?.witness)),
       misses: [...this.#faults.misses],
       samples: [],
       record: { events: this.#pods?.events ?? [] },
@@ -347,18 +368,22 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     const { timeoutMs, intervalMs } = this.#options
     const { pods, areSelected } = this.#replicas()
     const replicas = [...new Set(pods.map(({ metadata }) => podTarget(metadata)))]
+    const attempts = this.#attempts.map(({ call, ...one }) =>
+      call && model?.isReadOnly ? { ...one, isWrite: !model.isReadOnly(call.input, undefined) } : one,
+    )
+    const faults = this.#faults.injectedFaults(pods.map(placeOf), areSelected, endMs)
+    const observations = { faults, attempts, events: this.#pods?.events ?? [] }
     return {
       ...this.#notes,
       driver: this.#testedPods ? 'test' : 'recorder',
       hasRealPods: this.#hasRealPods,
       hasModel: model !== undefined,
       replicas,
-      attempts: this.#attempts.map(({ call, ...one }) =>
-        call && model?.isReadOnly ? { ...one, isWrite: !model.isReadOnly(call.input, undefined) } : one,
-      ),
+      revisions: areSelected ? revisionsOf(pods) : [],
+      attempts,
       silenceMsMax: 2 * (timeoutMs + intervalMs),
       scheduledFaultCount: this.#faults.schedules.flat().length,
-      faults: this.#faults.injectedFaults(pods.map(placeOf), areSelected, endMs),
+      faults: faults.map((fault) => ({ ...fault, witness: witnessInRun(fault, observations) })),
       volumes: this.#volumeUses.uses,
       unready: this.#pods?.unready(replicas) ?? [],
     }
@@ -503,14 +528,9 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   }
 }
 
-/**
- * A value for a new write. An equal value that an earlier run has left in the application would hide its
- * loss. The earlier run may belong to another process, so each process starts at a random point.
- */
-function nextValue(): string {
-  lastValue ??= 1e9 + createNodePlatform({ component: 'library', logLevel: 'silent' }).random.int(1e9)
-  lastValue += 1
-  return `${lastValue}`
+/** A fault that lacks its witness has no evidence of an effect. */
+function withWitness(injection: Injection, witness: WitnessReport | undefined): Injection {
+  return { ...injection, witness, evidence: witness?.isSeen === false ? undefined : injection.evidence }
 }
 
 function keyOf({ request }: Operation): string | undefined {

@@ -10,6 +10,7 @@ import { ApplicationRun } from './application-run.ts'
 import { ClientMistake, errorText, isProgramError, requireUnchanged, valuesOf } from './client-results.ts'
 import type { RecorderOptions } from './recorder.ts'
 import { type DeployOptions, type Replica, Replicas } from './replicas.ts'
+import { EarlierValues, type ReplicaReads, unionOf } from './values.ts'
 import { until, untilClientWorks } from './waiting.ts'
 
 export interface ApplicationClient extends RecorderOptions {
@@ -51,6 +52,7 @@ export async function deploy(cluster: Cluster, options: DeployOptions): Promise<
     ? 'this test began with new pods and claims; whatever you have prepared after deploy belongs in its option setup'
     : 'this test began with the data of the earlier tests; with the option setup of deploy, each gets new claims'
   let isUsed = false
+  const acknowledged = new Set<string>()
   const reset = (): Promise<void> => {
     isUsed = true
     return replicas.renew()
@@ -71,9 +73,10 @@ export async function deploy(cluster: Cluster, options: DeployOptions): Promise<
       )
         throw new RangeError('test(schedule, { write, read }) needs a list of faults, and both functions')
       const advice = isUsed && !options.setup ? [inheritance] : []
+      await replicas.update()
       if (isUsed) await reset()
       isUsed = true
-      const test = new ApplicationTest(cluster, replicas, { title: selector, ...client })
+      const test = new ApplicationTest(cluster, replicas, { title: selector, ...client }, acknowledged)
       await test.prepare(advice)
       return test.run(completed(schedule).map((fault) => withCurrentTargets(fault, replicas)))
     },
@@ -88,9 +91,6 @@ function withCurrentTargets(fault: Fault, replicas: Replicas): Fault {
   return { ...renamed, with: renamed.with.map(current), from: renamed.from.map(current) }
 }
 
-/** By the name of a replica, the values of this test that the replica has. */
-type Reads = ReadonlyMap<string, ReadonlySet<string>>
-
 class ApplicationTest {
   readonly #cluster: Cluster
   readonly #replicas: Replicas
@@ -99,10 +99,20 @@ class ApplicationTest {
   readonly #written = new Set<string>()
   /** By value, the replica that has acknowledged it. */
   readonly #acknowledged = new Map<string, string>()
+  /** The acknowledged values of this test and of all earlier ones. */
+  readonly #everAcknowledged: Set<string>
+  readonly #earlier: EarlierValues
   /** For each replica, a function that writes a new value through it. */
   readonly #writers: readonly (() => Promise<boolean>)[]
 
-  constructor(cluster: Cluster, replicas: Replicas, { write, read, ...options }: ApplicationClient) {
+  constructor(
+    cluster: Cluster,
+    replicas: Replicas,
+    { write, read, ...options }: ApplicationClient,
+    everAcknowledged: Set<string>,
+  ) {
+    this.#everAcknowledged = everAcknowledged
+    this.#earlier = new EarlierValues(everAcknowledged)
     this.#cluster = cluster
     this.#replicas = replicas
     this.#client = { write, read }
@@ -119,7 +129,7 @@ class ApplicationTest {
     const step = (what: string, probe: () => Promise<unknown>) =>
       this.#run.untilRecovered(() => untilClientWorks(this.#cluster, what, probe))
     try {
-      await step('a read from each replica', () => this.#read(readTimeoutMs))
+      await step('a read from each replica', () => this.#readBeforeFaults())
       await step('ready replicas and a write', () => this.#requireWorking())
       // The second read shows whether the first has consumed the values.
       for (const what of ['a read of the first writes', 'another read of the first writes'])
@@ -157,8 +167,10 @@ class ApplicationTest {
       this.#written.add(value)
       return this.#client.write(replica, value, signal)
     })
-    if (isAcknowledged) this.#acknowledged.set(written, replica.name)
-    return isAcknowledged
+    if (!isAcknowledged) return false
+    this.#acknowledged.set(written, replica.name)
+    this.#everAcknowledged.add(written)
+    return true
   }
 
   async #requireWorking(): Promise<true> {
@@ -170,8 +182,14 @@ class ApplicationTest {
     throw new Error('no replica acknowledges a write')
   }
 
+  async #readBeforeFaults(): Promise<ReplicaReads> {
+    const reads = await this.#read(readTimeoutMs)
+    this.#earlier.note(reads)
+    return reads
+  }
+
   async #requireAcknowledgedWrites(): Promise<true> {
-    const found = unionOf(await this.#read(readTimeoutMs))
+    const found = unionOf(await this.#readBeforeFaults())
     const missing = [...this.#acknowledged].find(([value]) => !found.has(value))
     if (missing === undefined) return true
     throw new RangeError(
@@ -187,7 +205,9 @@ class ApplicationTest {
    */
   async #agreedValues(): Promise<Iterable<string>> {
     const startMs = this.#cluster.nowMs()
-    let differing: Reads | undefined
+    const earlier = this.#earlier.replicated
+    const isKnown = (value: string): boolean => this.#written.has(value) || earlier.has(value)
+    let differing: ReplicaReads | undefined
     const agreement = until(this.#cluster, 'equal reads from all replicas', async () => {
       // The timeout grows with each attempt. A read that hangs is soon repeated, and a slow one gets more
       // time.
@@ -197,18 +217,20 @@ class ApplicationTest {
           throw error
         },
       )
-      const all = unionOf(reads)
+      const known = [...unionOf(reads)].filter(isKnown)
       differing = reads
-      return [...reads.values()].every(({ size }) => size === all.size) && all
+      return [...reads.values()].every((own) => known.every((value) => own.has(value))) && reads
     })
-    return agreement.catch((error: unknown) => {
+    const last = await agreement.catch((error: unknown) => {
       if (differing === undefined) throw error
       this.#run.noteDivergence(differing)
-      return unionOf(differing)
+      return differing
     })
+    this.#run.noteOtherValues(this.#earlier.judge(last, this.#written))
+    return [...unionOf(last)].filter((value) => this.#written.has(value))
   }
 
-  async #read(timeoutMs: number): Promise<Reads> {
+  async #read(timeoutMs: number): Promise<ReplicaReads> {
     const reads = new Map<string, ReadonlySet<string>>()
     // Read one replica at a time, because the reader of a queue hides its messages from the others until it
     // returns them.
@@ -221,12 +243,8 @@ class ApplicationTest {
       })
       const values = valuesOf(found)
       requireUnchanged(values, this.#written)
-      reads.set(replica.name, new Set(values.filter((value) => this.#written.has(value))))
+      reads.set(replica.name, new Set(values))
     }
     return reads
   }
-}
-
-function unionOf(reads: Reads): ReadonlySet<string> {
-  return new Set([...reads.values()].flatMap((values) => [...values]))
 }

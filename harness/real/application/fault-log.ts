@@ -68,7 +68,17 @@ export class FaultLog {
       const pods = podsTouchedBy(injection, replicas, this.#layout)
       const mayHitApi = !areSelected && (replicas.length === 0 || hitsControlPlane(injection, this.#layout))
       const touched = pods.length === 0 && mayHitApi ? injection.targets : pods
-      return { kind, durationMs, dueMs, ...this.#spanOf(injection, endMs), touched }
+      // The cluster counts the packets of nodes and pods, which the processes of the API do not depend on.
+      const isUncounted = pods.length === 0 && mayHitApi && hasHarm(kind, 'partition', 'bad-network')
+      const witness = isUncounted && !injection.witness?.isSeen ? undefined : injection.witness
+      return {
+        kind,
+        durationMs,
+        dueMs,
+        ...this.#spanOf(injection, endMs),
+        touched,
+        ...(witness && { witness }),
+      }
     })
   }
 

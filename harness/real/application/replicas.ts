@@ -16,6 +16,7 @@ import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { describePod } from '../../../lib/trace/pod-sentences.ts'
 import { byName } from '../../../lib/trace/wording.ts'
 import { podNameLabel, podTarget, replicaKey, stateOf, UnreadyPods } from './pod-observer.ts'
+import { readPodsBefore, updatePods } from './pod-update.ts'
 import { until, untilClientWorks } from './waiting.ts'
 
 export interface DeployOptions {
@@ -74,7 +75,10 @@ export class Replicas {
   /** Resolves when all replicas are ready and set up. @throws Error that says why they are not */
   static async deploy(deployment: Deployment): Promise<Replicas> {
     const { cluster, manifests, selector } = deployment
+    const before =
+      manifests.length > 0 ? await until(cluster, 'the API', () => readPodsBefore(deployment)) : undefined
     await cluster.apply(...manifests)
+    await updatePods(deployment, before)
     const found = await until(cluster, `the pods of ${selector}`, async () =>
       requireReady(deployment, await activePods(deployment)),
     )
@@ -121,6 +125,13 @@ export class Replicas {
   /** @throws Error unless all the replicas that their owners want are ready */
   async requireReady(): Promise<void> {
     await requireReady(this.#deployment, await this.#findPods())
+  }
+
+  /** Follows a change of the template or the settings since `deploy`, as by `helm upgrade`. */
+  async update(): Promise<void> {
+    const { cluster, selector } = this.#deployment
+    if (await updatePods(this.#deployment))
+      await until(cluster, `the new pods of ${selector}`, () => this.requireReady().then(() => true))
   }
 
   /** Replaces pods, so that a test inherits no roles, damage or kubelet back-off from an earlier test. */

@@ -15,13 +15,18 @@ const patienceMs = 5_000
  * `waitFor` at a pace that leaves a starting application some CPU time. It does not sleep within the probe,
  * which would then write or read after the wait has timed out.
  */
-export function until<T>(cluster: Cluster, what: string, probe: () => Promise<T>, signal?: AbortSignal) {
+export function until<T>(
+  cluster: Cluster,
+  what: string,
+  probe: () => Promise<T>,
+  options?: Parameters<Cluster['waitFor']>[2],
+) {
   let dueMs = -Infinity
   const postpone = (): void => {
     dueMs = cluster.nowMs() + retryMs
   }
   const paced = async () => (cluster.nowMs() < dueMs ? undefined : probe().finally(postpone))
-  return cluster.waitFor(what, paced, { signal })
+  return cluster.waitFor(what, paced, options)
 }
 
 /**
@@ -38,5 +43,5 @@ export function untilClientWorks<T>(cluster: Cluster, what: string, probe: () =>
       hopeless.abort(new ClientMistake(messageOf(error)))
     throw error
   }
-  return until(cluster, what, () => probe().catch(classify), hopeless.signal)
+  return until(cluster, what, () => probe().catch(classify), { signal: hopeless.signal })
 }

@@ -3,6 +3,7 @@
  * simulation. It runs no processes, and it outlives the kubelets that use it.
  */
 import type { Clock } from '../../../lib/platform/clock.ts'
+import type { SimulatedPodFaults } from '../../../lib/platform/simulated-pod-faults.ts'
 import { NetworkError } from '../../../lib/platform/network.ts'
 import { type Image, ImageError, type ImageService } from '../../images/image-service.ts'
 import { formatReference, parseReference } from '../../images/reference.ts'
@@ -28,8 +29,7 @@ export interface FakeNodeHostOptions {
 export interface FakeNodeHost extends NodeHost {
   /** Simulates a power failure: containers and sandboxes are lost, data on disk is kept. */
   crash(): void
-  /** Kills the containers of `pod/NAMESPACE/NAME`. False if none is running. */
-  killPod(target: string): Promise<boolean>
+  readonly podFaults: SimulatedPodFaults
 }
 
 const gibibyte = 1024 ** 3
@@ -82,15 +82,32 @@ export function createFakeNodeHost(
     }),
     resolvConf: () => '',
     hosts: () => '',
-    killPod: async (target) => {
-      const own = (await runtime.list()).filter((one) =>
-        [one.podUid, `pod/${one.podNamespace}/${one.podName}`].includes(target),
-      )
-      return (await Promise.all(own.map(({ id }) => runtime.kill(id, 'SIGKILL')))).includes(true)
-    },
+    ...podFaultsOf(runtime),
     crash: () => {
       runtime.crashAll()
       network.crash()
+    },
+  }
+}
+
+function podFaultsOf(runtime: FakeRuntime): Pick<FakeNodeHost, 'isPodHeld' | 'podFaults'> {
+  let held: readonly string[] = []
+  const containersOf = async (target: string) =>
+    (await runtime.list()).filter((one) =>
+      [one.podUid, `pod/${one.podNamespace}/${one.podName}`].includes(target),
+    )
+  return {
+    isPodHeld: ({ metadata }) =>
+      held.includes(metadata.uid) || held.includes(`pod/${metadata.namespace}/${metadata.name}`),
+    podFaults: {
+      kill: async (target) => {
+        const own = await containersOf(target)
+        return (await Promise.all(own.map(({ id }) => runtime.kill(id, 'SIGKILL')))).includes(true)
+      },
+      hold: (targets) => {
+        held = targets
+      },
+      isRunning: async (target) => (await containersOf(target)).some(({ state }) => state !== 'exited'),
     },
   }
 }

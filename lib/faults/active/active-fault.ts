@@ -53,9 +53,16 @@ export function isPowerLoss(kind: string): boolean {
   return hasHarm(kind, 'power-loss')
 }
 
-/** Such a fault leaves nothing to undo, so it ends as soon as it has taken effect. */
+/**
+ * Such a fault leaves nothing to undo, so it ends as soon as it has taken effect. The command that kills a
+ * pod has no duration, so the kubelet restarts the containers at once.
+ */
 export function isInstant(fault: ParsedFault): boolean {
-  return fault.kind === 'bit-flip' || (fault.kind === 'kill' && fault.target.kind === 'pod')
+  return fault.kind === 'bit-flip' || (isKillOfPod(fault) && !fault.isScheduled)
+}
+
+export function isKillOfPod(fault: ParsedFault): boolean {
+  return fault.kind === 'kill' && fault.target.kind === 'pod'
 }
 
 export function targetsIn(fault: ParsedFault): readonly FaultTarget[] {

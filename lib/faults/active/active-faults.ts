@@ -3,13 +3,15 @@
  * follows from the whole list. A fault ends when it is selected, when it expires, or with its target.
  */
 import { deepEqual } from '../../api/meta/json.ts'
-import { assert, codeOf } from '../../platform/assert.ts'
+import { assert, codeOf, messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { type ActiveImpairment, parseImpairment } from '../impairments/impairment.ts'
 import { FaultRefused } from '../refusal.ts'
+import type { FaultWatch, WitnessReport } from '../witness.ts'
 import {
   type ActiveFault,
   isInstant,
+  isKillOfPod,
   type ParsedFault,
   processesUnder,
   type TargetedFault,
@@ -26,6 +28,8 @@ export interface Outcome {
 /** By the id of a new fault. One that has nothing to report is absent. */
 export type Outcomes = ReadonlyMap<number, Outcome | 'hit nothing'>
 
+export type WatchedFault = Exclude<ActiveFault, { kind: 'impairment' }>
+
 /** A change calls `prepare`, `apply`, `applyOnce` and `settle` in this order. Changes never overlap. */
 export interface FaultDriver {
   layout(): Layout
@@ -41,6 +45,8 @@ export interface FaultDriver {
   applyOnce?(begun: readonly TargetedFault[]): Promise<Outcomes>
   /** Kills what has lost power, and lets everything run that has no fault. Idempotent. */
   settle?(wanted: WantedState): Promise<void>
+  /** Begins to watch a scheduled fault that has just taken effect. Impairments have `takeHits` instead. */
+  watch?(fault: WatchedFault): FaultWatch
   /** Whether the pod, the containers or the run of a process that the fault hit has ended. */
   isGone?(target: FaultTarget, fault: ActiveFault): boolean
   /** The number of frames, syncs and timers that an impairment affected. Called once, after its end. */
@@ -55,6 +61,8 @@ export interface FaultChange extends Outcome {
   /** Only for a beginning: the wall time just before the fault's first effect. */
   readonly atMs?: number
   readonly hits?: number | undefined
+  /** Only for the end of a scheduled fault. */
+  readonly witness?: WitnessReport | undefined
 }
 
 const faultsMax = 256
@@ -64,7 +72,8 @@ export class ActiveFaults {
   readonly #driver: FaultDriver
   #active: readonly ActiveFault[] = []
   /** Faults that have ended, until `endByIds` reports them. A schedule may ask for its own much later. */
-  #ended: readonly { readonly fault: ActiveFault; readonly endMs: number; readonly hits: number }[] = []
+  #ended: readonly (Omit<FaultChange, 'agoMs'> & { readonly endMs: number })[] = []
+  readonly #watches = new Map<number, FaultWatch>()
   readonly #expiries = new Map<number, Timer>()
   #queue: Promise<unknown> = Promise.resolve()
   #lastId = 0
@@ -99,11 +108,19 @@ export class ActiveFaults {
       for (const fault of identified) admitted.push(await this.#admit(fault, admitted))
       const begun = admitted.filter((fault) => fault !== undefined)
       const { atMs, observedMs, outcomes } = await this.#change([...this.#active, ...begun], begun)
+      const missed = begun.filter(
+        (fault) => outcomes?.get(fault.id) === 'hit nothing' && !this.#prolongs(fault),
+      )
+      for (const fault of begun)
+        if (fault.isScheduled && fault.kind !== 'impairment' && this.#driver.watch && !missed.includes(fault))
+          this.#watches.set(fault.id, this.#driver.watch(fault))
+      await this.#remove(missed, observedMs)
       await this.#dropFinished(observedMs)
       return admitted.map((fault) => {
-        const outcome = fault && outcomes?.get(fault.id)
-        if (fault === undefined || outcome === 'hit nothing') return undefined
-        return { fault, atMs, agoMs: this.#clock.monotonicMs() - observedMs, ...outcome }
+        if (fault === undefined || missed.includes(fault)) return undefined
+        const outcome = outcomes?.get(fault.id)
+        const agoMs = this.#clock.monotonicMs() - observedMs
+        return { fault, atMs, agoMs, ...(outcome !== 'hit nothing' && outcome) }
       })
     })
   }
@@ -213,6 +230,13 @@ export class ActiveFaults {
     return others.some((one) => one.kind === kind && deepEqual(targetsIn(one), [target]))
   }
 
+  /** Whether the fault kills a pod that an earlier kill still keeps down. The pod then stays down longer. */
+  #prolongs(fault: ActiveFault): boolean {
+    const isEarlierKill = (one: ActiveFault): boolean =>
+      this.#watches.has(one.id) && isKillOfPod(one) && deepEqual(targetsIn(one), targetsIn(fault))
+    return isKillOfPod(fault) && this.#active.some(isEarlierKill)
+  }
+
   async #dropFinished(endMs?: number): Promise<void> {
     const { layout } = this
     const isFinished = (fault: ActiveFault): boolean => {
@@ -221,21 +245,44 @@ export class ActiveFaults {
       if (fault.kind === 'partition') return fault.groups.filter((group) => group.some(isLeft)).length < 2
       return isInstant(fault) || !targetsIn(fault).every(isLeft)
     }
-    await this.#remove(this.#active.filter(isFinished), endMs)
+    await this.#remove(this.#active.filter(isFinished), endMs, true)
   }
 
   async #remove(
     faults: readonly ActiveFault[],
-    endMs = this.#clock.monotonicMs(),
+    knownEndMs?: number,
+    areFinished = false,
   ): Promise<readonly ActiveFault[]> {
     if (faults.length === 0) return []
+    const reports = await Promise.all(faults.map((fault) => this.#reportOf(fault, areFinished)))
+    const endMs = knownEndMs ?? this.#clock.monotonicMs()
     await this.#change(
       this.#active.filter((fault) => !faults.includes(fault)),
       [],
     )
-    const ended = faults.map((fault) => ({ fault, endMs, hits: this.#driver.takeHits?.(fault.id) ?? 0 }))
+    const ended = faults.map((fault, at) => ({
+      fault,
+      endMs,
+      hits: this.#driver.takeHits?.(fault.id) ?? 0,
+      witness: reports[at],
+    }))
+    for (const { id } of faults) this.#watches.delete(id)
     this.#ended = [...this.#ended, ...ended].slice(-faultsMax)
     return faults
+  }
+
+  /** Never rejects, because a fault must end even if it cannot be observed. */
+  async #reportOf(fault: ActiveFault, isFinished: boolean): Promise<WitnessReport | undefined> {
+    try {
+      const report = await this.#watches.get(fault.id)?.()
+      if (report === undefined || !isFinished || isInstant(fault)) return report
+      return {
+        ...report,
+        text: `${report.text}, but the fault ended early, when its target was removed or restarted`,
+      }
+    } catch (error) {
+      return { isSeen: false, text: `it could not be observed (${messageOf(error)})` }
+    }
   }
 
   /** Replaces the list. If the driver fails halfway, this returns to the former list. */

@@ -3,6 +3,7 @@ import type { Clock } from '../../platform/clock.ts'
 import type { UntimedFault } from '../fault.ts'
 import { describeHits } from '../impairments/impairment.ts'
 import type { Target } from '../target.ts'
+import type { WitnessReport } from '../witness.ts'
 import { parseFault } from './active-fault.ts'
 import type { ActiveFaults, FaultChange } from './active-faults.ts'
 
@@ -30,11 +31,18 @@ export function injectorOf(clock: Clock, faults: ScheduledFaults): Target['injec
     const begun = await begin(request)
     if (!begun) return undefined
     const { fault, evidence = 'applied' } = begun
-    const observed = { startMs: clock.monotonicMs() - begun.agoMs, endMs: Number.POSITIVE_INFINITY }
+    const observed: { startMs: number; endMs: number; witness?: WitnessReport | undefined } = {
+      startMs: clock.monotonicMs() - begun.agoMs,
+      endMs: Number.POSITIVE_INFINITY,
+    }
     const undo = async () => {
-      const { agoMs = 0, hits = 0 } = (await end(fault.id)) ?? {}
+      const { agoMs = 0, hits = 0, witness } = (await end(fault.id)) ?? {}
       observed.endMs = Math.max(observed.startMs, clock.monotonicMs() - agoMs)
-      return fault.kind === 'impairment' ? describeHits(fault.impairment, hits) : evidence
+      observed.witness = witness
+      if (fault.kind !== 'impairment') return evidence
+      const counted = describeHits(fault.impairment, hits)
+      observed.witness = { isSeen: hits > 0, text: counted ?? 'it affected nothing' }
+      return counted
     }
     return Object.assign(undo, { observed })
   }

@@ -5,14 +5,21 @@ import { mirrorAnnotation } from '../../api/core/pod-conditions.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
 import type { PersistentVolumeClaim, Pod } from '../../api/types.ts'
-import { unreachable } from '../../platform/assert.ts'
+import { assert, unreachable } from '../../platform/assert.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import { stretched } from '../../platform/timeouts/slowdown.ts'
 import { isAppliedBy } from '../fault.ts'
 import { FaultRefused, PodRefused } from '../refusal.ts'
-import { isTargetedKind, type ParsedFault, type TargetedFault, targetsIn } from './active-fault.ts'
-import type { Outcomes } from './active-faults.ts'
-import { type FaultTarget, uidOf } from './fault-target.ts'
+import { cutLinksReport, downReport, type FaultWatch, frozenReport } from '../witness.ts'
+import {
+  isTargetedKind,
+  type ParsedFault,
+  processesUnder,
+  type TargetedFault,
+  targetsIn,
+} from './active-fault.ts'
+import type { Outcomes, WatchedFault } from './active-faults.ts'
+import { type FaultTarget, type Layout, uidOf } from './fault-target.ts'
 
 const lookupTimeoutMs = 1_000
 
@@ -61,6 +68,41 @@ export async function applyOnceToSimulatedPods(
   }
   const hits = await Promise.all(begun.map(hasHit))
   return new Map(begun.filter((_, at) => !hits[at]).map(({ id }) => [id, 'hit nothing']))
+}
+
+/** What a cluster can observe of its processes and simulated pods at this moment. */
+export interface ProcessObserver {
+  isPodRunning(uid: string): Promise<boolean>
+  stateOf(process: string): 'running' | 'paused' | 'down'
+  /** Whether the links that the wanted state takes from this process are cut. */
+  hasCutLinks(process: string): Promise<boolean>
+}
+
+/** Implements `FaultDriver.watch` for processes, and for the pods and nodes that are simulated. */
+export function watchProcesses(observer: ProcessObserver, layout: Layout, fault: WatchedFault): FaultWatch {
+  const processes = processesUnder(layout, fault)
+  const states = () => processes.map((name) => observer.stateOf(name))
+  return async () => {
+    assert(isAppliedBy('simulated-pods', fault), `${fault.kind} needs real pods`)
+    switch (fault.kind) {
+      case 'kill':
+      case 'power-off': {
+        const uid = uidOf(fault.target)
+        if (uid !== undefined) return downReport(!(await observer.isPodRunning(uid)))
+        return downReport(states().every((state) => state === 'down'))
+      }
+      case 'pause':
+        return frozenReport(!states().includes('running'))
+      case 'isolate':
+      case 'partition': {
+        const running = processes.filter((name) => observer.stateOf(name) === 'running')
+        const answers = await Promise.all(running.map((name) => observer.hasCutLinks(name)))
+        return cutLinksReport(!answers.includes(false))
+      }
+      default:
+        return unreachable(fault)
+    }
+  }
 }
 
 export function needsRealPods(kind: string): boolean {

@@ -5,7 +5,7 @@
 import { assert, defined, unreachable } from '../../platform/assert.ts'
 import { type ActiveImpairment, delayMsMax } from '../impairments/impairment.ts'
 import type { Link } from '../links.ts'
-import type { ActiveFault, TargetedFault } from './active-fault.ts'
+import { type ActiveFault, isInstant, type TargetedFault } from './active-fault.ts'
 import { type FaultTarget, isMember, type Layout, processesOf, uidOf } from './fault-target.ts'
 import { linksAcross, type Sides, sidesOf } from './partition.ts'
 
@@ -22,6 +22,8 @@ export interface WantedState {
   readonly isolated: Map<string, 'alone' | 'with-node'>
   /** The nodes and pods whose containers do not run. */
   readonly frozen: FaultTarget[]
+  /** The UIDs of the pods in which the kubelet must start no container. */
+  readonly heldPods: Set<string>
   /** The nodes that have lost their containers and memory. */
   readonly nodesOff: Set<string>
   /** The links between processes that carry nothing, apart from those of `impairments`. */
@@ -61,6 +63,7 @@ export function wantedState(layout: Layout, faults: readonly ActiveFault[]): Wan
     processes: new Map(),
     isolated: new Map(),
     frozen: [],
+    heldPods: new Set(),
     nodesOff: new Set(),
     cutLinks: partitionedLinks(layout, faults),
     impairments: [],
@@ -98,11 +101,17 @@ function addEffect(wanted: WantedState, layout: Layout, fault: TargetedFault): v
     degrade(wanted.network, target, 100, 0)
     wanted.network.silentProcesses.push(...own)
   }
+  const hold = (): void => {
+    const uid = uidOf(target)
+    if (uid !== undefined) wanted.heldPods.add(uid)
+  }
   switch (fault.kind) {
     case 'kill':
+      if (!isInstant(fault)) hold()
       return stop('killed')
     case 'pause':
       if (target.kind !== 'process') wanted.frozen.push(target)
+      hold()
       silence()
       return stop('paused')
     case 'power-off':

@@ -120,6 +120,11 @@ export class LoopDisk {
     await this.#whileMounted(() => (isFull ? this.#fill() : this.#free()))
   }
 
+  /** Whether the mounted disk has no free block. */
+  async isFull(): Promise<boolean> {
+    return (await this.#guarded('run', 'stat', '-f', '-c', '%a', '.')).trim() === '0'
+  }
+
   /**
    * Flips a bit in the middle of the largest file that is in use, which for a database is usually its log.
    * Undefined if no file has any data.
