@@ -134,11 +134,17 @@ function createWait(open: () => Backend, settings: Settings): Cluster['waitFor']
 function describeProcesses(backend: Backend): Promise<readonly string[]> {
   const deadline = { clock: backend.platform.clock, timeoutMs: statusTimeoutMs, attempted: 'status' }
   return withDeadline(deadline, (signal) => untilAborted(backend.status(), signal)).then(
-    (states) => states.map(describe),
+    (states) => troubledAmong(states).map(describe),
     (error: unknown) => [`the state of the processes is unknown (${messageOf(error)})`],
   )
 }
 
-function describe({ name, state, term, commitIndex }: ProcessState): string {
-  return `${name}: ${state}${term === undefined ? '' : `, term ${term}, commit ${commitIndex}`}`
+/** The processes that have a failure, and all members of a store that has no leader. */
+function troubledAmong(states: readonly ProcessState[]): readonly ProcessState[] {
+  const healthy = ['running', ...(leaderOf(states) === undefined ? [] : ['leader', 'follower', 'learner'])]
+  return states.filter(({ state, isCut }) => isCut || !healthy.includes(state))
+}
+
+function describe({ name, state, isCut, term, commitIndex }: ProcessState): string {
+  return `${name}: ${state}${isCut ? ', cut off' : ''}${term === undefined ? '' : `, term ${term}, commit ${commitIndex}`}`
 }

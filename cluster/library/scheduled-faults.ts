@@ -39,7 +39,7 @@ export async function runSchedule(
   if (!Array.isArray(written)) throw new RangeError('faults.run expects a list of faults')
   const schedule = completed(written)
   const processes = (await backend.status()).map(({ name }) => name)
-  for (const fault of schedule) requireRunnable(settings, fault, processes)
+  for (const fault of schedule) requireRunnableFault(settings, fault, processes)
   const failed = new AbortController()
   const fail = (error: unknown) => failed.abort(error)
   const report = async (one: Injection) => one.targets.length > 0 && onInjection?.({ ...one })
@@ -61,7 +61,12 @@ export async function runSchedule(
   })
 }
 
-function requireRunnable({ isolation, runtime }: Settings, fault: Fault, processes: readonly string[]): void {
+/** @throws RangeError, UnsupportedFault */
+export function requireRunnableFault(
+  { isolation, runtime }: Settings,
+  fault: Fault,
+  processes: readonly string[],
+): void {
   const refusal = (reason: string) => new RangeError(`cannot run ${JSON.stringify(fault)}: ${reason}`)
   if (fault?.when) throw refusal('only simulate() has triggers; faults({ targets }) generates none')
   // A user's controller can have any name.

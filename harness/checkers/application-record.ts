@@ -33,6 +33,8 @@ export interface ApplicationRecord {
   readonly lacking?: Readonly<Record<string, readonly number[]>> | undefined
   /** What the last read shows of the values that this run has not written. Absent before release 0.10.0. */
   readonly otherValues?: OtherValues | undefined
+  /** The containers of replicas that ended without a fault's SIGKILL. Absent before release 0.10.0. */
+  readonly crashes?: readonly ContainerCrash[]
   /** What the replicas ran, each combination once. Absent before release 0.10.0. */
   readonly revisions?: readonly TestedRevision[]
   /** A mistake of the user's client that makes the history untrue. */
@@ -41,6 +43,17 @@ export interface ApplicationRecord {
   readonly hasUnawaitedWork: boolean
   /** Why the run did not reach its end. */
   readonly interruptions: readonly string[]
+}
+
+export interface ContainerCrash {
+  readonly pod: string
+  readonly container: string
+  readonly exitCode: number
+  /** Such as `Error` or `OOMKilled`. */
+  readonly reason?: string | undefined
+  /** How often the container has ended in this way. */
+  readonly count: number
+  readonly lastLines: readonly string[]
 }
 
 export interface OtherValues {

@@ -99,6 +99,8 @@ export function linesOf({ line, endLine = line }: Recorded): string | undefined 
 
 export function callOf({ client, key, input, output, callMs, returnMs, index }: Recorded): Call {
   const request = `${key ?? ''} ${shortText(input)}`.trimStart()
+  // A write has no output, whereas a read without one has found nothing.
+  const response = output === undefined && !/\b(read|get)\b/.test(shortText(input)) ? 'ok' : shortText(output)
   return {
     client: String(client ?? '') || 'client',
     callMs,
@@ -106,7 +108,7 @@ export function callOf({ client, key, input, output, callMs, returnMs, index }: 
     ...(typeof index === 'number' && { name: nameOf({ index }, index) }),
     ...(!isAbsent(key) && { key: String(key) }),
     outcome: isAbsent(returnMs) ? 'unknown' : 'ok',
-    text: `${request} → ${isAbsent(returnMs) ? 'unknown' : shortText(output)}`,
+    text: `${request} → ${isAbsent(returnMs) ? 'unknown' : response}`,
   }
 }
 

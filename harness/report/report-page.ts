@@ -5,7 +5,15 @@ import page from '../../lib/trace/browser/report.html' with { type: 'text' }
 import { encodeReport, type Report, type Trace } from '../../lib/trace/trace.ts'
 import { byName, moment } from '../../lib/trace/wording.ts'
 import type { Run } from '../checkers/run.ts'
-import { clientTable, coverageNotes, headlineOf, summaryOf, verdictText } from './run-text.ts'
+import {
+  clientTable,
+  coverageNotes,
+  crashLines,
+  headlineOf,
+  isViolatedBeforeFaults,
+  summaryOf,
+  verdictText,
+} from './run-text.ts'
 import { linearizationOf, stepsText, traceOf } from './run-trace.ts'
 
 const notation =
@@ -32,6 +40,8 @@ export function reportPage(run: Run, replayCommand: string): string {
     ],
     notation: run.history.operations.length > 0 && !run.checkOptions.model ? notation : undefined,
     setting: fieldOf(run.scenario, 'scope') === 'raft' ? raftSetting : undefined,
+    isBeforeFaults: isViolatedBeforeFaults(run),
+    crashes: run.application?.crashes?.map(crashLines),
     table: clientTable(run),
     notes: coverageNotes(run),
     appendices: { "The last lines of the processes' logs": log, ...logsOf(trace) },

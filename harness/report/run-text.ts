@@ -2,7 +2,7 @@
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { describeLoss, lossesOf } from '../../lib/trace/losses.ts'
 import { counted, duration, listed, moment } from '../../lib/trace/wording.ts'
-import type { TestedRevision } from '../checkers/application-record.ts'
+import type { ContainerCrash, TestedRevision } from '../checkers/application-record.ts'
 import { periods } from '../checkers/coverage.ts'
 import type { Verdict } from '../checkers/verdict.ts'
 import { callOf, describeOperation } from '../history/describe.ts'
@@ -21,9 +21,41 @@ const headlines: Readonly<Record<Verdict['result'], string>> = {
 }
 
 export function headlineOf(run: Run): string {
+  if (isViolatedBeforeFaults(run)) return `${resultText(run)} before any fault`
   const count = run.verdict.result === 'violated' ? 0 : (run.untested?.length ?? 0)
   const untested = count === 1 ? '1 sequence of faults was' : `${count} sequences of faults were`
   return count === 0 ? resultText(run) : `${resultText(run)}; ${untested} not tested`
+}
+
+/**
+ * Whether the first violation of a user's run was complete before its first fault began, so that it needs no
+ * fault. A lost write is dated by its acknowledgement, and may have been lost much later.
+ */
+export function isViolatedBeforeFaults(run: Run): boolean {
+  const { verdict, application, nemesis = [], history, calls = [] } = run
+  const [first] = verdict.violations
+  const startsMs = [
+    ...(application?.faults ?? []).map(({ dueMs }) => dueMs),
+    ...nemesis.map(({ startMs }) => startMs),
+  ]
+  if (first === undefined || first.checker === 'lost-writes' || startsMs.length === 0) return false
+  const named = first.operations.map((id) => history.operations[id] ?? calls[id - history.operations.length])
+  const endsMs = named.map((call) => call?.returnMs ?? call?.callMs ?? Infinity)
+  return Math.max(first.atMs, ...endsMs) < Math.min(...startsMs)
+}
+
+/** A heading, and the last lines of the container. */
+export function crashLines({
+  pod,
+  container,
+  exitCode,
+  reason,
+  count,
+  lastLines,
+}: ContainerCrash): readonly string[] {
+  const how = `with code ${exitCode}${reason ? ` (${reason})` : ''}${count > 1 ? `, ${count} times` : ''}`
+  const heading = `The container ${container} of ${pod} exited ${how}. ${lastLines.length > 0 ? 'Its last lines:' : 'It printed nothing.'}`
+  return [heading, ...lastLines.map((line) => `  │ ${line}`)]
 }
 
 function resultText({
@@ -207,6 +239,7 @@ export function detailsText(run: Run): string {
   const table = clientTable(run)
   const widthOf = (column: number): number => Math.max(...table.map((row) => row[column]?.length ?? 0))
   const lines = [
+    ...(run.application?.crashes ?? []).flatMap(crashLines),
     ...table.map((row) =>
       row
         .map((cell, column) => cell.padEnd(widthOf(column)))

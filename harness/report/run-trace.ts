@@ -7,7 +7,8 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { TraceEvent } from '../../lib/trace/events.ts'
 import { changesIn } from '../../lib/trace/objects.ts'
 import { messageLabel } from '../../lib/trace/raft-sentences.ts'
-import { stepsOf } from '../../lib/trace/steps.ts'
+import { logEvidenceOf } from '../../lib/trace/log-evidence.ts'
+import { type Step, stepsOf } from '../../lib/trace/steps.ts'
 import type { Call, FaultSpan, Finding, Linearization, Trace } from '../../lib/trace/trace.ts'
 import { byName, listed } from '../../lib/trace/wording.ts'
 import { longestOrder } from '../checkers/longest-order.ts'
@@ -65,7 +66,9 @@ export function linearizationOf({
 export function stepsText(run: Run, scope: 'all' | 'conflicting'): string {
   const trace = traceOf(run)
   const named = new Set(trace.findings.flatMap(({ calls }) => calls))
+  const isTelling = run.application && scope === 'conflicting' ? tellingStepsOf(trace) : () => true
   return stepsOf(trace)
+    .filter(isTelling)
     .filter(({ isRoutine, call }) => (call === undefined ? !isRoutine : scope === 'all' || named.has(call)))
     .map(({ atMs, tone, lane, text }) =>
       timedLine(
@@ -74,6 +77,20 @@ export function stepsText(run: Run, scope: 'all' | 'conflicting'): string {
       ),
     )
     .join('')
+}
+
+/** An application's steps leave out its start, and the lines of its logs that the verdict's box omits too. */
+function tellingStepsOf(trace: Trace): (step: Step) => boolean {
+  const faultMs = Math.min(...trace.faults.map(({ startMs }) => startMs))
+  const lines = new Set<unknown>(
+    logEvidenceOf(trace).flatMap(({ firstError, chosen }) =>
+      [firstError, ...chosen].map((entry) => entry?.event),
+    ),
+  )
+  return ({ event }) => {
+    if (event === undefined) return true
+    return event.type === 'log' ? lines.has(event) : event.atMs >= faultMs || faultMs === Infinity
+  }
 }
 
 /** The last 30 messages before the first violation, and the next 10. */

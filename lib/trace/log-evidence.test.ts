@@ -83,3 +83,14 @@ t.test('among many new lines, the topic that only one pod has is chosen', async 
   t.match(first, { novel: { length: 23 }, topic: 'rewind' })
   t.match(first?.chosen.map(({ text }) => text).join(), /INFO rewind/)
 })
+
+t.test('an error that follows the usual warning of a start is not taken for a part of it', async (t) => {
+  const start = ['# WARNING overcommit is off', '* starting', '* loaded']
+  const [evidence] = evidenceOf({
+    a: [
+      [1, ...start],
+      [11, ...start, '# Error reading the log'],
+    ],
+  })
+  t.equal(evidence?.firstError?.text, '# Error reading the log')
+})

@@ -38,6 +38,9 @@ const weights = { error: 4, warning: 2, info: 1 }
 /** For a line that names no level. */
 const failureWords = /\b(error|fatal|panic|traceback)\b|\w(Error|Exception)\b/i
 
+/** Many programs warn at each start, so only a stack trace continues a warning. */
+const stackWords = /\w(Error|Exception)\b|^Caused by\b|^Traceback\b/
+
 /** Without a fault, every line is new. Pods without a new line or an error are left out. */
 export function logEvidenceOf(trace: Trace): readonly PodEvidence[] {
   const faultMs = faultsOf(trace)[0]?.startMs ?? -Infinity
@@ -98,7 +101,7 @@ function mostTelling(entries: readonly Entry[], values: Map<string, number>): re
   return entries.filter((entry) => !left.has(entry))
 }
 
-/** An indented line continues the entry before it, and so does a line without a level after a problem. */
+/** An indented line continues the entry before it, and so does a line without a level after an error. */
 function entriesOf(lines: readonly (LogLine & Origin)[]): readonly Entry[] {
   const entries: (Entry & { readonly causes: string[] })[] = []
   for (const event of lines) {
@@ -107,7 +110,10 @@ function entriesOf(lines: readonly (LogLine & Origin)[]): readonly Entry[] {
     const isIndented = /^([\w-]+: )?\s/.test(event.text)
     const mayContinue = last && line.severity === undefined && event.atMs - last.event.atMs < entryMs
     if (mayContinue && isIndented) continue
-    if (mayContinue && (last.severity === 'error' || last.severity === 'warning')) {
+    if (
+      mayContinue &&
+      (last.severity === 'error' || (last.severity === 'warning' && stackWords.test(line.text)))
+    ) {
       // The last cause is the innermost one.
       last.causes[Math.min(last.causes.length, causesMax - 1)] = line.text
       continue

@@ -103,6 +103,10 @@ export interface Report {
   readonly setting?: string | undefined
   /** How to read the texts of operations. */
   readonly notation?: string | undefined
+  /** Whether the first violation came before the first fault. */
+  readonly isBeforeFaults?: boolean | undefined
+  /** For each container that crashed, a heading and its last lines. */
+  readonly crashes?: readonly (readonly string[])[] | undefined
   /** Its first row has the headings. */
   readonly table?: readonly (readonly string[])[] | undefined
   readonly notes?: readonly string[] | undefined

@@ -15,7 +15,13 @@ import { sleep } from '../../../lib/platform/clock.ts'
 import { propertiesOf } from '../../../lib/platform/narrowing.ts'
 import { warn, warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
 import { duration } from '../../../lib/trace/wording.ts'
-import type { ApplicationRecord, Attempt, OtherValues, VolumeUse } from '../../checkers/application-record.ts'
+import type {
+  ApplicationRecord,
+  Attempt,
+  ContainerCrash,
+  OtherValues,
+  VolumeUse,
+} from '../../checkers/application-record.ts'
 import { judgeApplication } from '../../checkers/application-verdict.ts'
 import type { SearchLimits } from '../../checkers/engine/budget.ts'
 import type { Model } from '../../checkers/models/model.ts'
@@ -34,8 +40,9 @@ import {
   throwIfFailure,
   valuesOf,
 } from './client-results.ts'
+import { killedExitCode } from './crashes.ts'
 import { Evidence } from './evidence.ts'
-import { FaultLog } from './fault-log.ts'
+import { FaultLog, requireRunnable } from './fault-log.ts'
 import { witnessInRun } from './fault-witness.ts'
 import { placeOf, PodObserver, podTarget, UnreadyPods } from './pod-observer.ts'
 import type { RecordedCluster, Recorder, RecorderOptions } from './recorder.ts'
@@ -134,6 +141,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   async run(schedule: WrittenSchedule, clients: readonly (() => unknown)[]): Promise<void> {
     if (![schedule, clients].every(Array.isArray) || clients.some((client) => typeof client !== 'function'))
       throw new RangeError('run(schedule, clients) needs a list of faults, and a list of functions')
+    await requireRunnable(this.#cluster, schedule)
     this.#notes.interruptions = []
     await this.#observed(() => this.#play(completed(schedule), clients)).catch((error: unknown) => {
       this.#notes.interruptions = [`the run ended with an error: ${errorText(error)}`]
@@ -379,6 +387,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       hasRealPods: this.#hasRealPods,
       hasModel: model !== undefined,
       replicas,
+      crashes: this.#crashesOf(pods),
       revisions: areSelected ? revisionsOf(pods) : [],
       attempts,
       silenceMsMax: 2 * (timeoutMs + intervalMs),
@@ -400,6 +409,17 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       this.#testedPods && all.filter(({ metadata }) => this.#testedPods?.includes(podTarget(metadata)))
     const selected = tested ?? (deployed.length > 0 ? deployed : undefined)
     return { pods: selected ?? all, areSelected: selected !== undefined }
+  }
+
+  #crashesOf(replicas: readonly Pod[]): readonly ContainerCrash[] {
+    const places = replicas.map(placeOf)
+    const killed = this.#faults.kills(places)
+    return (this.#pods?.crashes ?? [])
+      .filter(({ pod }) => places.some(({ name }) => name === pod))
+      .filter(
+        ({ pod, exitCode, reason }) =>
+          exitCode !== killedExitCode || reason === 'OOMKilled' || !killed.includes(pod),
+      )
   }
 
   /** The operation id of each write, by the value that it stores. */

@@ -6,12 +6,14 @@ import { withDeadline } from '../../../lib/platform/clock.ts'
 import { createNodeClock } from '../../../lib/platform/node/clock.ts'
 import { warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
 import type { Run } from '../../checkers/run.ts'
+import { crashLines } from '../../report/run-text.ts'
 import { ApplicationRun } from './application-run.ts'
 import { ClientMistake, errorText, isProgramError, requireUnchanged, valuesOf } from './client-results.ts'
+import { requireRunnable } from './fault-log.ts'
 import type { RecorderOptions } from './recorder.ts'
 import { type DeployOptions, type Replica, Replicas } from './replicas.ts'
 import { EarlierValues, type ReplicaReads, unionOf } from './values.ts'
-import { until, untilClientWorks } from './waiting.ts'
+import { until, untilClientWorks, untilReplicasWork } from './waiting.ts'
 
 export interface ApplicationClient extends RecorderOptions {
   /** Stores `value` through this replica, as `perform` of `Recorder.write` does. */
@@ -72,6 +74,7 @@ export async function deploy(cluster: Cluster, options: DeployOptions): Promise<
         typeof client.read !== 'function'
       )
         throw new RangeError('test(schedule, { write, read }) needs a list of faults, and both functions')
+      await requireRunnable(cluster, schedule)
       const advice = isUsed && !options.setup ? [inheritance] : []
       await replicas.update()
       if (isUsed) await reset()
@@ -137,11 +140,12 @@ class ApplicationTest {
       // A power cut at the very start of the schedule must still meet a write that is newer than the sync.
       if (await this.#run.syncDisksOnce()) await step('a write', () => this.#requireWorking())
     } catch (cause) {
-      const { verdict, directory } = this.#run.result()
+      const { verdict, directory, application } = this.#run.result()
       const lines = [
         cause instanceof ClientMistake
           ? `the client fails without any fault: ${cause.message}`
           : errorText(cause),
+        ...(application?.crashes ?? []).flatMap(crashLines),
         ...(verdict.coverage?.warnings ?? []),
         ...advice,
         ...(directory ? [`see ${directory}/report.html`] : []),
@@ -153,7 +157,9 @@ class ApplicationTest {
   async run(schedule: Schedule): Promise<Run> {
     await this.#run.run(schedule, this.#writers)
     await this.#run
-      .untilRecovered(() => until(this.#cluster, 'ready replicas and a write', () => this.#requireWorking()))
+      .untilRecovered(() =>
+        untilReplicasWork(this.#cluster, 'ready replicas and a write', () => this.#requireWorking()),
+      )
       .then(() => this.#run.read(() => this.#agreedValues()))
       // Ignore the error, which the run has recorded and its verdict reports.
       .catch(() => {})

@@ -11,7 +11,7 @@ import { recorderOf } from './application-run.ts'
 import type { ModelOperation } from '../../history/model-operation.ts'
 import type { RegisterHistory, RegisterInput } from '../../history/register-history.ts'
 import type { Run } from '../../checkers/run.ts'
-import { detailsText } from '../../report/run-text.ts'
+import { detailsText, isViolatedBeforeFaults } from '../../report/run-text.ts'
 import { withTerminalProgress } from '../../report/terminal-progress.ts'
 
 export interface AssertionOptions {
@@ -63,7 +63,7 @@ export function linearizable(subject: unknown, second?: unknown, third?: Lineari
       findingsOfHistory(trusted(subject), { ...options, model, onProgress }),
     )
     if (!recorded) return requireHeld(result, findings, options)
-    const details = `${findings}\n${detailsText(recorded)}`.replace(/^\n/, '')
+    const details = noFaultNote(recorded) + `${findings}\n${detailsText(recorded)}`.replace(/^\n/, '')
     if (recorded.linearization || result !== 'held')
       return requireHeld(recorded.linearization ? 'violated' : result, details, options)
     // A recorder's list of operations gets the same verdict as a copy of that list, which has no run.
@@ -75,7 +75,7 @@ export function linearizable(subject: unknown, second?: unknown, third?: Lineari
   if (run.checkOptions?.model === 'set')
     throw new RangeError('this run was not checked for linearizability; pass it to noLostWrites')
   warnOfUnknownOptions('linearizable(run)', options, ['onInconclusive'])
-  return requireHeld(run.verdict.result, detailsText(run), options)
+  return requireHeld(run.verdict.result, noFaultNote(run) + detailsText(run), options)
 }
 
 /** Asserts that the result of a `recorder` has lost no acknowledged write. @throws as `linearizable` does */
@@ -85,7 +85,11 @@ export function noLostWrites(run: Run, options: AssertionOptions = {}): true {
   if (run?.checkOptions?.model !== 'set')
     throw new RangeError('noLostWrites expects the result() of a recorder')
   warnOfUnknownOptions('noLostWrites', options, ['onInconclusive'])
-  return requireHeld(run.verdict.result, detailsText(run), options)
+  return requireHeld(run.verdict.result, noFaultNote(run) + detailsText(run), options)
+}
+
+function noFaultNote(run: Run): string {
+  return isViolatedBeforeFaults(run) ? '   The violation came before any fault.\n' : ''
 }
 
 function requireHeld(

@@ -2,9 +2,18 @@
  * The scheduled faults of one application run, on the clock of its history, and the pods that they have hit.
  */
 import type { Layout } from '../../../lib/faults/active/fault-target.ts'
-import { type Fault, hasHarm, type Injection, type Schedule } from '../../../lib/faults/fault.ts'
+import {
+  completed,
+  type Fault,
+  hasHarm,
+  type Injection,
+  type Schedule,
+  type WrittenSchedule,
+} from '../../../lib/faults/fault.ts'
 import { type Miss, missesOf } from '../../../lib/faults/misses.ts'
 import { localMachinesOf } from '../../../cluster/definition/machines.ts'
+import { clusterInternals } from '../../../cluster/library/internals.ts'
+import { requireRunnableFault } from '../../../cluster/library/scheduled-faults.ts'
 import type { InjectedFault } from '../../checkers/application-record.ts'
 import { hitsControlPlane, type PlacedPod, podsTouchedBy } from './fault-reach.ts'
 import type { RecordedCluster } from './recorder.ts'
@@ -92,4 +101,12 @@ export class FaultLog {
   #spanOf({ startMs, endMs }: Injection, runEndMs: number) {
     return { startMs: startMs - this.#zeroMs, endMs: Math.min(endMs - this.#zeroMs, runEndMs) }
   }
+}
+
+/** Refuses a malformed schedule before a run has anything to save. @throws as `cluster.faults.run` would */
+export async function requireRunnable(cluster: RecordedCluster, schedule: WrittenSchedule): Promise<void> {
+  const settings = clusterInternals.get(cluster)?.settings
+  if (settings === undefined) return
+  const processes = ((await cluster.status?.()) ?? []).map(({ name }) => name)
+  for (const fault of completed(schedule)) requireRunnableFault(settings, fault, processes)
 }

@@ -1,7 +1,7 @@
 /**
  * A run holds only if it has tested what it says: the whole fault, all of the data, and the current revision.
  */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import fc from 'fast-check'
 import t from 'tap'
@@ -11,8 +11,10 @@ import {
   deploy,
   describeRun,
   faults,
+  models,
   recorder,
 } from '../../../cli/exports/testing.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
 import { replayRun } from '../../sim/run/replay.ts'
 
 const cluster = await startCluster({
@@ -207,3 +209,81 @@ t.test('pods are replaced when their ConfigMap changes, also between two tests, 
   t.equal(run.verdict.result, 'held', describeRun(run))
   t.same([...counts, await countUids()], [2, 2, 4, 6])
 })
+
+t.test('a malformed schedule is refused before the reset, and leaves no saved run', async (t) => {
+  const client = { runsDir: `${runsDir}/none`, write: () => true, read: async () => [] }
+  const drop = JSON.parse('[{"kind": "drop", "target": "pod/db-0", "atMs": 0, "durationMs": 1}]')
+  const startMs = cluster.nowMs()
+  await t.rejects(app.test(drop, client), /percent must be/)
+  await t.rejects(recorder(cluster, { runsDir: client.runsDir }).run(drop, []), /percent must be/)
+  t.same([cluster.nowMs() - startMs, existsSync(client.runsDir)], [0, false])
+})
+
+t.test('a violation that came before any fault says so first', async (t) => {
+  const headlineWith = async (staleFromMs: number) => {
+    await app.reset()
+    const history = recorder<{ type: 'write'; value: number } | { type: 'read' }, unknown>(cluster, {
+      runsDir,
+    })
+    const startMs = cluster.nowMs()
+    let value = 0
+    await history.run(
+      [{ ...kill, atMs: 1000 }],
+      [
+        async () => {
+          value += 1
+          await history.call('a', { type: 'write', value }, () => cluster.sleep(1))
+          await history.call(
+            'a',
+            { type: 'read' },
+            async () => value - Number(cluster.nowMs() - startMs > staleFromMs),
+          )
+        },
+      ],
+    )
+    return describeRun(history.result(models.register()))
+  }
+  t.match(await headlineWith(300), /^ ✗ violated before any fault\n.*write.* → ok\n/s)
+  t.match(await headlineWith(1500), /^ ✗ violated\n/)
+})
+
+const crashing = {
+  'simulation.skedia.dev/exit-after': '1s',
+  'simulation.skedia.dev/exit-code': '3',
+  'simulation.skedia.dev/log': 'unknown command SAED',
+}
+
+t.test(
+  'the timeout of deploy has the last lines of a crashed container, and no healthy process',
+  async (t) => {
+    const broken = workload('Deployment', 'broken')
+    Object.assign(broken.spec.template.metadata, {
+      annotations: { ...crashing, 'simulation.skedia.dev/ready-after': 'never' },
+    })
+    const message = await deploy(cluster, { selector: 'app=broken', manifests: [broken] }).then(
+      String,
+      messageOf,
+    )
+    t.match(message, /timed out.*container db of pod\/broken-\S+ exited with code 3.*│ unknown command SAED/s)
+    t.notMatch(message, /m1|a1/)
+  },
+)
+
+t.test(
+  'a crash loop has its last lines beside the verdict, and ends the wait before the timeout',
+  async (t) => {
+    const stored: string[] = []
+    const annotations = { ...crashing, 'simulation.skedia.dev/ready-after': 'never' }
+    const write = async (_: unknown, value: string): Promise<void> => {
+      if (stored.push(value) === 10)
+        await pods.patch('db-1', { metadata: { annotations } }, { type: 'merge' })
+    }
+    const run = await app.test([kill], { runsDir, write, read: async () => stored })
+    const text = describeRun(run)
+    t.match(
+      text,
+      /did not recover.*next restart would come after.*db of pod\/db-1 exited with code 3.*│ unknown command SAED/s,
+    )
+    t.notMatch(text, /of pod\/db-0 exited/, 'the kill of a fault is no crash')
+  },
+)

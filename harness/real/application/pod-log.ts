@@ -26,11 +26,7 @@ export class PodLog {
   }
 
   add(atMs: number, line: string): void {
-    // Remove colours and other control characters, which would reach the terminal of `skedia replay`.
-    const text = clipped(
-      line.length > lineLengthMax ? withMessageFirst(line.slice(0, parsedLengthMax)) : line,
-      lineLengthMax,
-    ).replace(/\p{Cc}\[[\d;]*m|[^\P{Cc}\t]/gu, '')
+    const text = printableLine(line)
     if (text.trim() === '') return
     if (this.#lines.push({ atMs, text, pattern: readLine(text).pattern }) > linesMax) this.#thin()
   }
@@ -52,4 +48,10 @@ export class PodLog {
     this.#omitted += this.#lines.length - kept.size
     this.#lines = this.#lines.filter((line) => kept.has(line))
   }
+}
+
+/** Bounds a line, and removes colours and other control characters, which would reach a terminal. */
+export function printableLine(line: string): string {
+  const shortened = line.length > lineLengthMax ? withMessageFirst(line.slice(0, parsedLengthMax)) : line
+  return clipped(shortened, lineLengthMax).replace(/\p{Cc}\[[\d;]*m|[^\P{Cc}\t]/gu, '')
 }

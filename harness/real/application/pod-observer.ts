@@ -18,6 +18,8 @@ import { withAnySignal } from '../../../lib/platform/async/signals.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { PodState, TraceEvent } from '../../../lib/trace/events.ts'
 import { describePod } from '../../../lib/trace/pod-sentences.ts'
+import type { ContainerCrash } from '../../checkers/application-record.ts'
+import { CrashLog, killedExitCode } from './crashes.ts'
 import type { PlacedPod } from './fault-reach.ts'
 import { lineLengthMax, PodLog } from './pod-log.ts'
 
@@ -31,7 +33,6 @@ export const replicaKey = 'skedia.dev/replica'
 const pollMs = 500
 /** How far back logs are read. The report finds unusual lines by comparison with those before the faults. */
 const earlierLogsMs = 600_000
-const killedExitCode = 137
 const requestTimeoutMs = 5_000
 const loggedPodsMax = 30
 const eventsMax = 10_000
@@ -57,6 +58,7 @@ export class PodObserver {
   readonly #client: ApiClient
   readonly #nowMs: () => number
   readonly #zeroWallMs: number
+  readonly #crashLog: CrashLog
   readonly #events: TraceEvent[] = []
   readonly #states = new Map<string, PodState>()
   readonly #logs = new Map<string, PodLog>()
@@ -77,6 +79,7 @@ export class PodObserver {
     this.#client = clientOver(cluster.platform, cluster.send)
     this.#nowMs = nowMs
     this.#zeroWallMs = cluster.platform.clock.wallMs() - nowMs()
+    this.#crashLog = new CrashLog(cluster, this.#zeroWallMs)
   }
 
   get events(): readonly TraceEvent[] {
@@ -103,6 +106,11 @@ export class PodObserver {
     return this.pods.filter(({ metadata: { namespace, labels } }) =>
       this.#exposed?.includes(`${namespace}/${labels?.[podNameLabel]}`),
     )
+  }
+
+  /** These include the containers that a fault has killed. */
+  get crashes(): readonly ContainerCrash[] {
+    return this.#crashLog.crashes
   }
 
   get backOffs(): readonly BackOff[] {
@@ -149,6 +157,7 @@ export class PodObserver {
       const reads = items.flatMap((pod) =>
         containersOf(pod).map((container) => this.#tail(pod, container, signal, isFollowed)),
       )
+      reads.push(...items.map((pod) => this.#crashLog.observe(pod, podTarget(pod.metadata))))
       for (const event of (await this.#client.resource(events).list(options)).items) this.#noteEvent(event)
       this.#hasListedEvents = true
       this.#exposed ??= (
@@ -309,7 +318,22 @@ export function placeOf({ metadata, spec }: Pod): PlacedPod {
 }
 
 /** Its message describes each pod that is not ready, as `PodObserver.unready` does. */
-export class UnreadyPods extends Error {}
+export class UnreadyPods extends Error {
+  /** The Unix time before which the kubelet's back-off keeps one of the pods down. */
+  readonly backOffEndMs: number
+
+  constructor(unready: readonly Pod[]) {
+    super(unready.map((pod) => `${podTarget(pod.metadata)} is ${describePod(stateOf(pod))}`).join('; '))
+    this.backOffEndMs = Math.max(...unready.flatMap(containersOf).map(backOffEndMsOf))
+  }
+}
+
+function backOffEndMsOf({ state, lastState }: ContainerStatus): number {
+  const [, minutes = 0, seconds] =
+    /^back-off (?:(\d+)m)?(\d+)s restarting/.exec(state?.waiting?.message ?? '') ?? []
+  const delayMs = 1000 * (60 * Number(minutes) + Number(seconds))
+  return Date.parse(`${lastState?.terminated?.finishedAt}`) + delayMs || -Infinity
+}
 
 export function stateOf(pod: Pod): PodState {
   const containers = containersOf(pod)

@@ -1,4 +1,5 @@
 /** The pods of an application. Each replica keeps its address and its node when its pod is replaced. */
+import { clusterInternals } from '../../../cluster/library/internals.ts'
 import { readManifests } from '../../../cluster/library/manifests.ts'
 import type { Cluster, Manifest } from '../../../cluster/library/types.ts'
 import { replicaSets } from '../../../lib/api/apps/replica-set.ts'
@@ -13,8 +14,9 @@ import type { Pod } from '../../../lib/api/types.ts'
 import { parseTarget } from '../../../lib/faults/active/fault-target.ts'
 import { Semaphore } from '../../../lib/platform/async/semaphore.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import { describePod } from '../../../lib/trace/pod-sentences.ts'
 import { byName } from '../../../lib/trace/wording.ts'
+import { crashLines } from '../../report/run-text.ts'
+import { CrashLog } from './crashes.ts'
 import { podNameLabel, podTarget, replicaKey, stateOf, UnreadyPods } from './pod-observer.ts'
 import { readPodsBefore, updatePods } from './pod-update.ts'
 import { until, untilClientWorks } from './waiting.ts'
@@ -73,7 +75,11 @@ export class Replicas {
   readonly #slots: readonly Slot[]
 
   /** Resolves when all replicas are ready and set up. @throws Error that says why they are not */
-  static async deploy(deployment: Deployment): Promise<Replicas> {
+  static deploy(deployment: Deployment): Promise<Replicas> {
+    return namingCrashes(deployment, () => Replicas.#deploy(deployment))
+  }
+
+  static async #deploy(deployment: Deployment): Promise<Replicas> {
     const { cluster, manifests, selector } = deployment
     const before =
       manifests.length > 0 ? await until(cluster, 'the API', () => readPodsBefore(deployment)) : undefined
@@ -130,8 +136,10 @@ export class Replicas {
   /** Follows a change of the template or the settings since `deploy`, as by `helm upgrade`. */
   async update(): Promise<void> {
     const { cluster, selector } = this.#deployment
-    if (await updatePods(this.#deployment))
-      await until(cluster, `the new pods of ${selector}`, () => this.requireReady().then(() => true))
+    await namingCrashes(this.#deployment, async () => {
+      if (await updatePods(this.#deployment))
+        await until(cluster, `the new pods of ${selector}`, () => this.requireReady().then(() => true))
+    })
   }
 
   /** Replaces pods, so that a test inherits no roles, damage or kubelet back-off from an earlier test. */
@@ -139,7 +147,7 @@ export class Replicas {
     const { cluster } = this.#deployment
     const turn = turns.get(cluster) ?? new Semaphore(1)
     turns.set(cluster, turn)
-    await turn.run(() => this.#renew())
+    await turn.run(() => namingCrashes(this.#deployment, () => this.#renew()))
   }
 
   async #renew(): Promise<void> {
@@ -259,6 +267,22 @@ export class Replicas {
   }
 }
 
+/** Adds the last lines of the crashed containers to the error of `work`. */
+async function namingCrashes<T>(deployment: Deployment, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work()
+  } catch (error) {
+    const internals = clusterInternals.get(deployment.cluster)
+    if (internals === undefined || internals.closed.aborted || !(error instanceof Error)) throw error
+    const log = new CrashLog(internals, -Infinity)
+    // Without the API, the error itself is all that is known.
+    const found = await activePods(deployment).catch(() => [])
+    await internals.track(Promise.all(found.map((pod) => log.observe(pod, podTarget(pod.metadata)))))
+    if (log.crashes.length === 0) throw error
+    throw new Error([error.message, ...log.crashes.flatMap(crashLines)].join('\n  '), { cause: error.cause })
+  }
+}
+
 async function setTaints({ client }: Cluster, isTainted: boolean): Promise<true> {
   for (const { metadata, spec } of (await client.resource(nodes).list()).items) {
     const { name = '', resourceVersion } = metadata
@@ -284,10 +308,7 @@ async function requireReady(
 ): Promise<readonly Pod[]> {
   if (found.length === 0) throw new Error(`no pod in the namespace ${namespace} matches ${selector}`)
   const unready = found.filter((pod) => !isPodReady(pod))
-  if (unready.length > 0)
-    throw new UnreadyPods(
-      unready.map((pod) => `${podTarget(pod.metadata)} is ${describePod(stateOf(pod))}`).join('; '),
-    )
+  if (unready.length > 0) throw new UnreadyPods(unready)
   const owners = [
     ...(await client.resource(statefulSets, namespace).list()).items,
     ...(await client.resource(replicaSets, namespace).list()).items,

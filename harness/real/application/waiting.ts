@@ -1,8 +1,10 @@
 /** Waits for an application. */
+import { clusterInternals } from '../../../cluster/library/internals.ts'
 import type { Cluster } from '../../../cluster/library/types.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { propertiesOf } from '../../../lib/platform/narrowing.ts'
 import { ClientMistake, isProgramError } from './client-results.ts'
+import { UnreadyPods } from './pod-observer.ts'
 
 const retryMs = 250
 /**
@@ -42,6 +44,23 @@ export function untilClientWorks<T>(cluster: Cluster, what: string, probe: () =>
     if (cause instanceof ClientMistake || cluster.nowMs() - failingSinceMs >= patienceMs)
       hopeless.abort(new ClientMistake(messageOf(error)))
     throw error
+  }
+  return until(cluster, what, () => probe().catch(classify), { signal: hopeless.signal })
+}
+
+/** Like `until`, but gives up once the kubelet will not restart a crashed container before the timeout. */
+export function untilReplicasWork<T>(cluster: Cluster, what: string, probe: () => Promise<T>) {
+  const internals = clusterInternals.get(cluster)
+  const deadlineMs = internals ? internals.platform.clock.wallMs() + internals.settings.timeoutMs : Infinity
+  const hopeless = new AbortController()
+  const classify = (cause: unknown): never => {
+    if (cause instanceof UnreadyPods && cause.backOffEndMs > deadlineMs)
+      hopeless.abort(
+        new Error(`stopped waiting for ${what}, because the next restart would come after the timeout`, {
+          cause,
+        }),
+      )
+    throw cause
   }
   return until(cluster, what, () => probe().catch(classify), { signal: hopeless.signal })
 }

@@ -43,7 +43,8 @@ function Run({ report }: { readonly report: Report }): VNode {
   useKeys(playerKeys(player))
   return (
     <>
-      <Findings player={player} notation={report.notation} />
+      <Findings player={player} report={report} />
+      {report.trace.findings.length === 0 && <Crashes report={report} />}
       {report.setting && <p class="hint">{report.setting}</p>}
       {report.warnings.length > 0 && (
         <ul class="panel warn">
@@ -107,6 +108,30 @@ function Coverage({ report: { table = [], notes = [] } }: { readonly report: Rep
   )
 }
 
+function NoFaultNeeded(): VNode {
+  return (
+    <p id="before-faults">
+      <b>No fault was needed.</b> This violation came before the first fault.
+    </p>
+  )
+}
+
+function Crashes({ report: { crashes = [] } }: { readonly report: Report }): VNode | null {
+  if (crashes.length === 0) return null
+  return (
+    <div id="crashes">
+      {crashes.map(([heading, ...lines]) => (
+        <>
+          <p>
+            <b>{heading}</b>
+          </p>
+          {lines.length > 0 && <pre>{lines.join('\n')}</pre>}
+        </>
+      ))}
+    </div>
+  )
+}
+
 function Losses({ player: { losses, trace } }: { readonly player: PlayerState }): VNode {
   return (
     <div id="losses">
@@ -130,11 +155,12 @@ function Losses({ player: { losses, trace } }: { readonly player: PlayerState })
 /** Later violations are usually consequences of the first. */
 function Findings({
   player,
-  notation,
+  report,
 }: {
   readonly player: PlayerState
-  readonly notation?: string
+  readonly report: Report
 }): VNode | null {
+  const { notation, isBeforeFaults } = report
   const { findings, calls } = player.trace
   const [first, ...others] = findings.map(
     ({ atMs, title, message, rule, stack, calls: ids, lost, revision, details = [] }, index) => {
@@ -185,8 +211,10 @@ function Findings({
   if (first === undefined) return null
   return (
     <section id="findings" class="panel bad">
+      {isBeforeFaults && <NoFaultNeeded />}
       {first}
-      <LogEvidence player={player} />
+      <Crashes report={report} />
+      {!isBeforeFaults && <LogEvidence player={player} />}
       {others.length > 0 && (
         <details>
           <summary>Further violations: {others.length}</summary>

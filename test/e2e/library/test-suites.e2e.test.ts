@@ -58,7 +58,7 @@ t.test('a cluster works under fake timers and stubs, in a deleted directory', { 
       await cluster.waitFor('Godot', () => false, { timeoutMs: 100 }).catch(({ message }) => console.log(message))
       await cluster.close()
     }`
-  t.equal((await run(t, program)).match(/timed out after 100 ms waiting for Godot\n +m1: leader/g)?.length, 3)
+  t.equal((await run(t, program)).match(/timed out after 100 ms waiting for Godot\n(?! +m1)/g)?.length, 3)
 })
 
 t.test("vitest's fake timers and jsdom's classes may precede the import", { timeout }, async (t) => {
