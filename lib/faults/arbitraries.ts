@@ -173,6 +173,7 @@ export function singleFaults(options: ScheduleOptions): fc.Arbitrary<Fault> {
           durationMs: Math.min(ms, endMs - atMs),
         }),
       )
+      .map((fault) => withTwoEnds(fault, options.members))
     const fitting = triggers.filter((when) => when !== 'api-write' || generalKinds.includes(kind))
     if (fitting.length === 0 || kind === 'stale-apiserver') return timed
     const triggered = fc
@@ -180,6 +181,14 @@ export function singleFaults(options: ScheduleOptions): fc.Arbitrary<Fault> {
       .map(([fault, when, die]): Fault => ({ ...fault, when, target: die === 0 ? fault.target : 'trigger' }))
     return fc.oneof(timed, triggered)
   })
+}
+
+/** A link needs two processes. Another draw would change the rest of each seed's schedule, so this maps. */
+function withTwoEnds(fault: Fault, members: readonly string[]): Fault {
+  if (!('to' in fault) || fault.to !== fault.target) return fault
+  if (fault.to === 'leader') return { ...fault, to: 'follower' }
+  const next = members[(members.indexOf(fault.to) + 1) % members.length]
+  return { ...fault, to: next ?? fault.to }
 }
 
 function targetsOf(

@@ -109,3 +109,13 @@ t.test('a triggered fault reads as a sentence', (t) => {
   )
   t.end()
 })
+
+t.test('a generated cut names two different processes', (t) => {
+  const cuts = schedules({ kinds: ['cut', 'clog'], members, apiservers: ['a1'], startMs: 0, endMs: 1000 })
+  const faults = fc.sample(cuts, { seed: 1, numRuns: 200 }).flat()
+  t.same(
+    faults.filter((fault) => !('to' in fault) || fault.to === fault.target),
+    [],
+  )
+  t.end()
+})
