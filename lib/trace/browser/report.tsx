@@ -152,14 +152,13 @@ function Losses({ player: { losses, trace } }: { readonly player: PlayerState })
   )
 }
 
-/** Later violations are usually consequences of the first. */
-function Findings({
-  player,
-  report,
-}: {
+interface FindingsProps {
   readonly player: PlayerState
   readonly report: Report
-}): VNode | null {
+}
+
+/** Later violations are usually consequences of the first. */
+function Findings({ player, report }: FindingsProps): VNode | null {
   const { notation, isBeforeFaults } = report
   const { findings, calls } = player.trace
   const [first, ...others] = findings.map(
