@@ -44,6 +44,8 @@ t.test(
         await t.rejects(
           secrets.patch('ida', [{ op, path: '/data/password', value: 'hunter-d!' }], { type: 'json' }),
         )
+      // Without a later write, those refusals would keep this run from being a reference.
+      await secrets.patch('ida', { stringData: { other: 'hunter-e' } }, { type: 'merge' })
     })
     const only = ['crash:1:create:configmaps:1']
     const { report, page, suspect } = await pageOf({ controller, only })

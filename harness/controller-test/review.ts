@@ -2,7 +2,8 @@
 import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import type { Baseline } from './baseline.ts'
 import type { Config } from './config.ts'
-import { plural, tally } from './report-text.ts'
+import { refusedWritesIn } from './refused-writes.ts'
+import { plural, requestText, tally } from './report-text.ts'
 import type { Results } from './results.ts'
 import { changeText, type Outline, stepFiles } from './samples/outline.ts'
 import { variationsOf } from './verdict.ts'
@@ -14,9 +15,13 @@ export interface Review {
   readonly notes: readonly string[]
   /** False if faults could show nothing, because the controller does no work or is blocked. */
   readonly isTestable: boolean
+  /** Whether a write was refused, so that the fault-free runs do not show what the controller intends. */
+  readonly isBroken: boolean
   /** Why the controller's work stays unfinished, so that paths to a state cannot be compared. */
   readonly obstacle: string | false
 }
+
+const refusalsShownMax = 3
 
 export function reviewOf(baseline: Baseline): Review {
   const { steps = [], trace = [] } = baseline.references[0] ?? {}
@@ -31,16 +36,24 @@ export function reviewOf(baseline: Baseline): Review {
   // More time does not help a controller that cannot see its objects, or reach its pods.
   const mayBeSlow = !lacksStub && !forbidden.some(({ verb }) => verb === 'list' || verb === 'watch')
   const advice = 'if it needs more time, raise --settle or add a *.wait.yaml file'
+  const refusals = baseline.references.map((run) => refusedWritesIn(run.trace, baseline.config.ignore ?? []))
+  let isBroken = false
   for (const [index, { writes, exits, unobserved }] of steps.entries()) {
     const { name = '', objects } = baseline.config.steps[index] ?? {}
-    const summary = tally(writes.map(({ verb, resource }) => `${verb} ${resource}`))
-    if (index > 0 || writes.length > 0) lines.push(`${name.padEnd(width)}  ${summary || 'no writes'}`)
+    const refused = refusals.map((byStep) => byStep.get(name) ?? []).find(({ length }) => length > 0) ?? []
+    isBroken ||= refused.length > 0
+    doubts.push(...refused.slice(0, refusalsShownMax).map((request) => refusalText(name, request)))
+    const summary = tally([
+      ...writes.map(({ verb, resource }) => `${verb} ${resource}`),
+      ...refused.map(({ verb, resource, status }) => `${verb} ${resource} (refused with ${status})`),
+    ])
+    if (index > 0 || summary !== '') lines.push(`${name.padEnd(width)}  ${summary || 'no writes'}`)
     for (const id of variationsOf(baseline.evidence(index).references).counts)
       (isRevision(id) ? notes : doubts).push(
         `after ${name}, the number of ${id} differs between fault-free runs`,
       )
     for (const reason of exits) notes.push(`in ${name}, the controller ${reason} without faults`)
-    if (!mayBeSlow) continue
+    if (!mayBeSlow || refused.length > 0) continue
     if (objects && writes.length === 0) notes.push(`the controller did not react to ${name}; ${advice}`)
     for (const id of unobserved)
       notes.push(`after ${name}, the observedGeneration of ${id} lags behind; ${advice}`)
@@ -66,6 +79,7 @@ export function reviewOf(baseline: Baseline): Review {
     lines,
     doubts,
     notes,
+    isBroken,
     isTestable: hasWrites && !isBlocked && !ignoresSamples,
     obstacle: lacksStub ? 'the controller cannot reach its pods' : unplaced.length > 0 && 'a pod has no node',
   }
@@ -98,6 +112,14 @@ export function describeOutline(
 /** Kubernetes may or may not see a pod template that the controller replaces at once. */
 function isRevision(id: string): boolean {
   return /^(ControllerRevision|ReplicaSet) /.test(id)
+}
+
+function refusalText(step: string, request: ClientRequest): string {
+  return [
+    `in ${step}, a write is refused without any fault: ${requestText(request)}`,
+    ...(request.error ? [`| ${request.error}`] : []),
+    'such a run cannot be the reference for faults; fix the write, or pass --ignore with its kind',
+  ].join('\n     ')
 }
 
 function forbiddenText({ verb, resource, url }: ClientRequest): string {

@@ -186,14 +186,20 @@ class Search {
     const baseline = this.#baseline
     const { lastGoodStep, lastRecordedStep } = baseline
     const isStaged = !only && !baseline.lacksStub && lastRecordedStep > 0 && lastRecordedStep < lastGoodStep
-    if (isStaged && !((await this.#record(lastRecordedStep)) && (await this.#crashFirstSteps())))
-      return shrinkAll(baseline, this.#results)
+    if (isStaged) {
+      const first = await this.#record(lastRecordedStep)
+      const goesOn = first !== undefined && (first.isBroken || (await this.#crashFirstSteps()))
+      if (!goesOn) return shrinkAll(baseline, this.#results)
+    }
     const review = await this.#record(lastGoodStep)
     // Paths cannot be compared while pods are held: a held Job outlives a change that would have prevented
     // it.
     const { holdsPods, holdsJobs } = this.#outline ?? {}
     const hold = (holdsPods && 'the pods are kept unready') || (holdsJobs && 'the Jobs are kept running')
-    if (review) await this.#explore(hold || review.obstacle)
+    // A run with a refused write is no reference for faults, but its states can still depend on their
+    // history.
+    if (review?.isBroken) await this.#checkPaths(hold || review.obstacle)
+    else if (review) await this.#explore(hold || review.obstacle)
     await shrinkAll(baseline, this.#results)
   }
 

@@ -135,3 +135,26 @@ t.test(
     t.equal(await apply('ConfigMap', { invalid: 'failed calling webhook' }), false)
   },
 )
+
+t.test(
+  'a write that is refused without faults is reported, and its run is no reference',
+  { timeout },
+  async (t) => {
+    const testWith = (names: readonly string[], ignore: readonly string[] = []) => {
+      const controller = onBoats(async (_, context) => {
+        await putMap(context, 'ida', {})
+        const secrets = context.client.resource(resources.secrets, 'default')
+        for (const key of names)
+          await secrets.create({ metadata: { name: 'key' }, stringData: { [key]: '' } }).catch(() => {})
+      })
+      return testController({ ...common, scenario: [create], faults: ['crash'], controller, ignore })
+    }
+    const refused = await testWith(['not valid'])
+    t.match(refused, { result: 'unknown', perturbations: { injected: 0 } })
+    t.match(refused.doubts, [
+      /in create, a write is refused without any fault: create secrets key → 422.*not valid.*--ignore/s,
+    ])
+    t.equal((await testWith(['not valid'], ['Secret'])).result, 'held', 'the advice works')
+    t.equal((await testWith(['not valid', 'valid'])).result, 'held', 'a later write makes it good')
+  },
+)

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { ApiObject } from '../../lib/client/index.ts'
-import { Normalizer } from './snapshot.ts'
+import { isCustom, Normalizer } from './snapshot.ts'
 
 function objectOf(apiVersion: string, kind: string, fields: object = {}, metadata: object = {}): ApiObject {
   return { apiVersion, kind, metadata: { name: 'a', ...metadata }, ...fields }
@@ -57,4 +57,20 @@ t.test("a Secret's values are compared by their hashes", async (t) => {
   t.notMatch(JSON.stringify(fields), /b25l|dHdv/)
   t.equal(fields['data.a'], fields['data.b'])
   t.not(fields['data.a'], fields['data.c'])
+})
+
+t.test('a dot in its group does not make a kind custom, and k8s.io does not make it built in', async (t) => {
+  const builtIn = [
+    'v1',
+    'apps/v1',
+    'networking.k8s.io/v1',
+    'rbac.authorization.k8s.io/v1',
+    'apiextensions.k8s.io/v1',
+    'apiregistration.k8s.io/v1',
+  ]
+  const custom = ['example.com/v1', 'gateway.networking.k8s.io/v1', 'snapshot.storage.k8s.io/v1']
+  t.same(
+    [...builtIn, ...custom].filter((apiVersion) => isCustom(objectOf(apiVersion, 'A'))),
+    custom,
+  )
 })

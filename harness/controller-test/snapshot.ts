@@ -6,7 +6,11 @@ import { parseQuantity, toNumber } from '../../lib/api/meta/quantity.ts'
 import type { Pod } from '../../lib/api/types.ts'
 import { localPortAnnotation } from '../../apiserver/webhooks/service-address.ts'
 import { type ApiObject, objectKey } from '../../lib/client/index.ts'
-import { conflictAnnotation, lockAnnotation } from '../../cluster/library/clients/fault-proxy.ts'
+import {
+  conflictAnnotation,
+  isCustomGroup,
+  lockAnnotation,
+} from '../../cluster/library/clients/fault-proxy.ts'
 
 /** JSON text by field path. */
 type Fields = Readonly<Record<string, string>>
@@ -67,9 +71,8 @@ export function idOf({ kind, metadata: { namespace, name = '', generateName } }:
   return `${kind} ${objectKey(namespace, isGenerated ? `${generateName}*` : withPlaceholders(name))}`
 }
 
-/** A guess by the dot in the API group. It is also true of built-in groups such as networking.k8s.io. */
 export function isCustom({ apiVersion }: ApiObject): boolean {
-  return apiVersion.includes('.')
+  return apiVersion.includes('/') && isCustomGroup(apiVersion.slice(0, apiVersion.indexOf('/')))
 }
 
 export function isLock({ metadata }: ApiObject): boolean {

@@ -6,6 +6,7 @@
  * object really changes, so a controller that relies on the resulting watch event is not reported.
  */
 import { EventEmitter } from 'node:events'
+import { catalog } from '../../../lib/api/catalog.ts'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import { timeout } from '../../../lib/api/meta/status.ts'
 import { parseRequestInfo, type RequestInfo } from '../../../apiserver/pipeline/request-info.ts'
@@ -25,7 +26,6 @@ export const conflictAnnotation = 'skedia.dev/injected-conflict'
 export const lockAnnotation = 'control-plane.alpha.kubernetes.io/leader'
 export const writeVerbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection']
 const requestsMax = 20_000
-const customPath = /^\/apis\/[^/]+\.[^/]+(?<!\.k8s\.io)\//
 
 export type WriteFaultKind = 'crash' | 'lose' | 'conflict'
 
@@ -70,6 +70,11 @@ interface ResponseBody extends Partial<ApiObject> {
   readonly message?: string
   readonly details?: { readonly uid?: string; readonly name?: string }
   readonly items?: readonly ApiObject[]
+}
+
+/** Names do not tell: `networking.k8s.io` is built in, and `gateway.networking.k8s.io` is not. */
+export function isCustomGroup(group: string): boolean {
+  return !catalog.some((kind) => kind.group === group)
 }
 
 /** Resources that controllers write as a side effect, not as part of their work. */
@@ -203,7 +208,7 @@ export class FaultProxy extends EventEmitter<{
     if (
       this.#stale &&
       acceptsStaleData(verb, query) &&
-      (!this.#stale.isCustomOnly || customPath.test(path))
+      (!this.#stale.isCustomOnly || isCustomGroup(/^\/apis\/([^/]+)/.exec(path)?.[1] ?? ''))
     ) {
       if (verb === 'watch') {
         record.status = 422
