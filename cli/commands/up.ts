@@ -35,7 +35,7 @@ import { withInputFile } from '../../lib/platform/node/piped-input.ts'
 import { createNodePlatform, installFatalHandlers } from '../../lib/platform/node/platform.ts'
 import { createFileRecorder } from '../../lib/platform/node/recorder.ts'
 import type { Component, Platform } from '../../lib/platform/platform.ts'
-import { addHostAliasFlag, parseUpstreams } from '../../addons/dns/startup/flags.ts'
+import { addHostAliasFlag, parseUpstreamsOfNodes } from '../../addons/dns/startup/flags.ts'
 import { addVersionFlags, type Switches } from '../../lib/component/feature-flags.ts'
 import { describeStore, parseServers } from '../../apiserver/startup/store-access.ts'
 import { parseDurationFlag } from '../../lib/component/component-flags.ts'
@@ -114,7 +114,7 @@ export const up: Subcommand = {
       .option(
         '--dns-upstream <ip[:port],…>',
         "upstream DNS servers for pods (default: this machine's)",
-        parseUpstreams,
+        parseUpstreamsOfNodes,
       )
       .addOption(
         new Option(

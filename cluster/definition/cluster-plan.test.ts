@@ -1,4 +1,5 @@
 import t from 'tap'
+import { parseUpstreamsOfNodes } from '../../addons/dns/startup/flags.ts'
 import { planCertificates } from '../state/pki/certificate-plan.ts'
 import { clusterPaths } from './cluster-file.ts'
 import { hostPorts, type PlanOptions, planCluster, portBlockSize } from './cluster-plan.ts'
@@ -102,6 +103,17 @@ void t.test('nodes reach every apiserver across the bridge, controllers over loo
   }
   t.equal(masterOf('n1'), '--master=https://10.65.0.1:6444,https://10.65.0.1:6445')
   t.equal(masterOf('c1'), '--master=https://127.0.0.1:6444,https://127.0.0.1:6445')
+})
+
+void t.test("a DNS upstream on the loopback is the host's, and not each node's own", async (t) => {
+  const cluster = { ...planCluster(options), dnsUpstreams: ['127.0.0.1:5353', '192.0.2.1:53'] }
+  const input = { cluster, paths: clusterPaths('/d'), nodePath: 'node', entry: 'skedia' }
+  const flags = cluster.processes.flatMap((spec) => commandLineOf(input, spec).args)
+  t.same(
+    new Set(flags.filter((flag) => flag.startsWith('--dns-upstream'))),
+    new Set(['--dns-upstream=10.65.127.2:5353,192.0.2.1:53']),
+  )
+  t.throws(() => parseUpstreamsOfNodes('192.0.2.1,127.0.0.53'), /nodes cannot reach 127.0.0.53/)
 })
 
 void t.test('every certificate is issued for the identity that its process needs', async (t) => {

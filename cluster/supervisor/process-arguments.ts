@@ -312,6 +312,10 @@ function proxyFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[]
 /** The proxy serves the node's DNS, and the kubelet is its standby. */
 function dnsFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
   if (cluster.network === undefined) return []
+  // The user means the host's loopback, and each node has a loopback of its own.
+  const upstreams = (cluster.dnsUpstreams ?? []).map((server) =>
+    server.replace(/^127\.0\.0\.1(?=:|$)/, hostAddressOf(cluster)),
+  )
   return [
     `--cluster-dns=${cluster.network.dnsAddress}`,
     '--cluster-domain=cluster.local',
@@ -319,7 +323,7 @@ function dnsFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readon
     `--dns-relay=${cluster.network.bridgeAddress}`,
     `--host-alias=host.skedia.internal=${hostAddressOf(cluster)}`,
     ...(cluster.hostAliases ?? []).map((alias) => `--host-alias=${alias.join('=')}`),
-    ...(cluster.dnsUpstreams?.length ? [`--dns-upstream=${cluster.dnsUpstreams.join(',')}`] : []),
+    ...(upstreams.length > 0 ? [`--dns-upstream=${upstreams.join(',')}`] : []),
   ]
 }
 

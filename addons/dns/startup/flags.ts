@@ -1,6 +1,7 @@
 /** Cluster DNS flags. They are separate from `dns.ts` so that parsing them does not load the DNS server. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { parseIpAddress } from '../../../lib/api/meta/ip-address.ts'
+import { isLoopback } from '../../../lib/platform/host/resolver-file.ts'
 import type { Address } from '../../../lib/platform/network.ts'
 import { parseAddress } from '../../../lib/component/component-flags.ts'
 
@@ -56,4 +57,17 @@ export function parseUpstreams(text: string): readonly Address[] {
       throw new InvalidArgumentError(`expected the IP address of a DNS server, found ${server}.`)
     return address
   })
+}
+
+/**
+ * For `skedia up`. Its nodes have their own networks, from which only 127.0.0.1 of the host's loopback is
+ * reachable.
+ */
+export function parseUpstreamsOfNodes(text: string): readonly Address[] {
+  const servers = parseUpstreams(text)
+  const unreachable = servers.find(({ host }) => isLoopback(host) && host !== '127.0.0.1')
+  if (unreachable === undefined) return servers
+  throw new InvalidArgumentError(
+    `nodes cannot reach ${unreachable.host} on this machine; let the server listen on 127.0.0.1, or omit the flag if /etc/resolv.conf names it.`,
+  )
 }

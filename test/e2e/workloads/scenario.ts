@@ -42,7 +42,7 @@ export class Scenario {
       return undefined
     }
     t.teardown(() => cluster.purge())
-    // Nothing listens at this upstream in a node's namespace, so no DNS query leaves the machine.
+    // No DNS server listens at this upstream, so no DNS query leaves the machine.
     await cluster.create(
       '--members=1',
       '--apiservers=1',
