@@ -1,6 +1,5 @@
 /** `skedia dashboard`: prints the dashboard URL of a running cluster. */
 import { exitCodes } from '../../lib/component/cli-error.ts'
-import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { notRunning } from '../../cluster/supervisor/control-client.ts'
 import { dashboardLink, readControlFile } from '../../cluster/state/directory/control-file.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -11,7 +10,7 @@ export const dashboard: Subcommand = {
     addClusterFlags(command).action(() =>
       choose(async (shell) => {
         const { platform, found } = openCluster(shell, command.opts<ClusterFlags>())
-        const control = readControlFile(platform, clusterPaths(found.dir).control)
+        const control = readControlFile(platform, found.dir)
         if (control === undefined) throw notRunning(found)
         shell.stdout.write(`${dashboardLink(control)}\n`)
         return exitCodes.ok

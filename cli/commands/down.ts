@@ -13,7 +13,7 @@ import {
   stateHome,
 } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { purge, stopCluster } from '../../cluster/lifecycle/teardown.ts'
+import { describeOtherOwner, purge, stopCluster } from '../../cluster/lifecycle/teardown.ts'
 import { nameFlag, withClusterFlag } from '../../cluster/host/messages/hints.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
@@ -43,6 +43,8 @@ async function runDown(shell: Shell, flags: DownFlags): Promise<number> {
     const startMs = clock.monotonicMs()
     requireAccess(shell, files, found.dir)
     await stopCluster(platform, found, flags.purge === true)
+    const left = describeOtherOwner(platform, found)
+    if (left !== undefined) shell.stderr.write(` ! ${left}\n`)
     if (flags.purge) await purge(platform, shell, found)
     shell.stdout.write(resultOf(found.cluster.name, found.dir, flags, clock.monotonicMs() - startMs))
   }

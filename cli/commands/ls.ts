@@ -1,7 +1,6 @@
 /** `skedia ls`: lists the clusters on this machine. */
 import { Option } from 'commander'
 import { exitCodes } from '../../lib/component/cli-error.ts'
-import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { allClusters, type FoundCluster } from '../../cluster/state/directory/location.ts'
 import { readControlFile } from '../../cluster/state/directory/control-file.ts'
@@ -44,7 +43,7 @@ export const ls: Subcommand = {
 function describe(platform: Platform, { cluster, dir }: FoundCluster) {
   return {
     name: cluster.name,
-    state: readControlFile(platform, clusterPaths(dir).control) === undefined ? 'stopped' : 'running',
+    state: readControlFile(platform, dir) === undefined ? 'stopped' : 'running',
     endpoint: endpointOf(cluster),
     members: cluster.shape.members,
     nodes: cluster.shape.nodes + cluster.shape.fakeNodes,

@@ -63,7 +63,6 @@ async function readStatus(
   found: FoundCluster,
 ): Promise<ClusterStatus | undefined> {
   const { clock } = platform
-  const paths = clusterPaths(found.dir)
   const control = connectControl(platform, found)
   try {
     if (control) return await control.status()
@@ -73,8 +72,8 @@ async function readStatus(
     control?.close()
   }
   const isVacant = () =>
-    findChildren(platform, paths.children, ({ name }) => name === watchdogName).length > 0 &&
-    !readControlFile(platform, paths.control)
+    findChildren(platform, found.dir, ({ name }) => name === watchdogName).length > 0 &&
+    !readControlFile(platform, found.dir)
   if (isVacant()) shell.stderr.write(' ! the supervisor has exited; waiting for its watchdog to replace it\n')
   const deadlineMs = clock.monotonicMs() + stretchMs(deadlinesMs.request, clock.slowdown())
   while (isVacant() && clock.monotonicMs() < deadlineMs) await sleep(clock, backoffs.reconnect.baseMs)

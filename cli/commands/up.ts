@@ -30,6 +30,7 @@ import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import { version } from '../../cluster/version.ts'
 import { type Address, formatAddress } from '../../lib/platform/network.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
+import { keepOwnedDirectory } from '../../lib/platform/node/owned-directories.ts'
 import { watchParent } from '../../lib/platform/node/parent.ts'
 import { withInputFile } from '../../lib/platform/node/piped-input.ts'
 import { createNodePlatform, installFatalHandlers } from '../../lib/platform/node/platform.ts'
@@ -247,6 +248,8 @@ async function runConfigured(shell: Shell, given: UpFlags): Promise<number> {
   // A bad backup is refused before the directory is touched.
   const backup = await backupOf(shell, flags)
   if (flags.restore === undefined) requireMountedDisk(shell, createNodeFiles(), dir)
+  // A user who starts the cluster of a killed test run does not want the next run to delete it.
+  if (!flags.ephemeral && createNodeFiles().exists(clusterPaths(dir).clusterFile)) keepOwnedDirectory(dir)
   if (flags.detach)
     return detach(shell, { dir, form, name: flags.name ?? defaultName, isQuiet: flags.quiet === true })
   const stay = (): Promise<number> => runInForeground(shell, { ...flags, backup }, dir, form)

@@ -4,7 +4,8 @@ import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { createNodeProcesses } from '../../lib/platform/node/processes.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { FakeClock, FakeFiles, FakeProcesses } from './testing/fakes.ts'
-import { childLabel, killOrphans, recordChildren } from './orphans.ts'
+import { killOrphans, recordChildren } from './orphans.ts'
+import { childLabel } from './ownership.ts'
 
 const path = '/c/run/processes.json'
 

@@ -10,14 +10,12 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
-import { clusterPaths, readClusterFile } from '../definition/cluster-file.ts'
-
-/** An entry of `run/processes.json`. */
-export interface RecordedChild {
-  readonly name: string
-  readonly pid: number
-  readonly startTicks: number
-}
+import {
+  findLabelledChildren,
+  ownsRecordedProcesses,
+  readRunningChildren,
+  type RecordedChild,
+} from './ownership.ts'
 
 export const watchdogName = 'watchdog'
 
@@ -45,15 +43,15 @@ export function recordChildren(
   return recorded
 }
 
-/** The recorded children that still run. */
+/** The recorded children of the cluster in `dir` that still run. */
 export function findChildren(
-  { files, processes }: { readonly files: Files; readonly processes: Processes },
-  path: string,
+  platform: { readonly files: Files; readonly processes: Processes },
+  dir: string,
   isSelected: (child: RecordedChild) => boolean,
 ): readonly RecordedChild[] {
-  return readRecorded(files, path).filter(
-    (child) => isSelected(child) && processes.find(child.pid)?.startTicks === child.startTicks,
-  )
+  return ownsRecordedProcesses(platform.files, dir)
+    ? readRunningChildren(platform, dir).filter(isSelected)
+    : []
 }
 
 /** Kills the children of the cluster in `dir`, waits until they exit, and returns their names. */
@@ -64,8 +62,10 @@ export async function killOrphans(
 ): Promise<readonly string[]> {
   const isAlive = (child: RecordedChild) =>
     platform.processes.find(child.pid)?.startTicks === child.startTicks
-  const recorded = findChildren(platform, clusterPaths(dir).children, () => true)
-  const unrecorded = findLabelled(platform, dir).filter(({ pid }) => !recorded.some((one) => one.pid === pid))
+  const recorded = findChildren(platform, dir, () => true)
+  const unrecorded = findLabelledChildren(platform, dir).filter(
+    ({ pid }) => !recorded.some((one) => one.pid === pid),
+  )
   // The watchdog is one of the children, and must not kill itself.
   const alive = [...recorded, ...unrecorded].filter(
     (child) => child.pid !== platform.processes.pid && isSelected(child),
@@ -89,66 +89,4 @@ export async function killOrphans(
     await sleep(platform.clock, pollMs)
   }
   return alive.map((child) => child.name)
-}
-
-/** A full or read-only disk keeps a child out of the record, so each also carries this label. */
-export function childLabel(clusterId: string, dir: string, name: string): string {
-  return `${clusterId}:${name}:${dir}`
-}
-
-/** A copy of the directory has the same cluster id, and a container may have the same path. */
-function findLabelled(
-  { files, processes }: { readonly files: Files; readonly processes: Processes },
-  dir: string,
-): readonly RecordedChild[] {
-  const ownId = readClusterId(files, dir)
-  if (ownId === undefined) return []
-  return (processes.listLabelled?.() ?? [])
-    .map(({ pid, label }) => {
-      const [id, name = '', ...path] = label.split(':')
-      const found = id === ownId && isSameDirectory(files, path.join(':'), dir) && processes.find(pid)
-      return found ? { name, pid, startTicks: found.startTicks } : undefined
-    })
-    .filter(isDefined)
-}
-
-function readClusterId(files: Files, dir: string): string | undefined {
-  try {
-    return readClusterFile(files, dir)?.id
-  } catch {
-    return undefined // a restore replaces a damaged file, and every other command reports it
-  }
-}
-
-function isSameDirectory(files: Files, one: string, other: string): boolean {
-  try {
-    const first = files.stat(clusterPaths(one).run)?.inode
-    const second = files.stat(clusterPaths(other).run)?.inode
-    return one === other || (first !== undefined && first === second)
-  } catch {
-    return false // another user's copy
-  }
-}
-
-function readRecorded(files: Files, path: string): readonly RecordedChild[] {
-  if (!files.exists(path)) return []
-  try {
-    const parsed: unknown = JSON.parse(files.readText(path))
-    return Array.isArray(parsed) ? parsed.filter(isRecordedChild) : []
-  } catch {
-    return [] // truncated by a crash; the members' own locks still protect their data
-  }
-}
-
-function isRecordedChild(value: unknown): value is RecordedChild {
-  return (
-    typeof value === 'object' &&
-    value !== null &&
-    'name' in value &&
-    typeof value.name === 'string' &&
-    'pid' in value &&
-    typeof value.pid === 'number' &&
-    'startTicks' in value &&
-    typeof value.startTicks === 'number'
-  )
 }

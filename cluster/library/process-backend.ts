@@ -77,14 +77,16 @@ async function launch(platform: Platform, settings: Settings, basePort: number):
   for (const [gate, isOn] of Object.entries(settings.featureGates))
     flags.push(`--feature-gates=${gate}=${isOn}`)
   const dir = createOwnedDirectory('cluster')
-  const backup = `${dir}.tar`
-  const config = `${dir}.json`
+  const hasConfig = Object.keys(settings.extraArgs).length > 0
+  const inputs = settings.from || hasConfig ? createOwnedDirectory('inputs') : undefined
+  const backup = `${inputs}/backup.tar`
+  const config = `${inputs}/config.json`
   try {
     if (settings.from) {
       await settings.from.save(backup)
       flags.push(`--restore=${backup}`)
     }
-    if (Object.keys(settings.extraArgs).length > 0) {
+    if (hasConfig) {
       platform.files.write(config, configOf(settings), { mode: 0o600 })
       flags.push(`--config=${config}`)
     }
@@ -93,7 +95,7 @@ async function launch(platform: Platform, settings: Settings, basePort: number):
     if (!platform.files.exists(clusterPaths(dir).clusterFile)) platform.files.removeTree(dir)
     throw error
   } finally {
-    for (const path of [backup, config]) platform.files.remove(path)
+    if (inputs !== undefined) platform.files.removeTree(inputs)
   }
 }
 

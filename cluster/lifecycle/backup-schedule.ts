@@ -1,6 +1,7 @@
 /** Scheduled backups. The schedule follows the time in the newest file's name, so it survives restarts. */
 import { Backoff } from '../../lib/platform/timeouts/liveness.ts'
 import { pollingClock } from '../../lib/platform/clock.ts'
+import { copyIdOf } from '../host/ownership.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Problem } from '../../lib/component/problem.ts'
 import { fileTimestamp } from '../state/store/member-data.ts'
@@ -17,8 +18,7 @@ export function scheduleBackups(managed: ManagedCluster): void {
   const schedule = cluster.backups
   if (schedule === undefined) return
   const directory = schedule.directory ?? managed.paths.backups
-  // The id keeps retention away from the files of other clusters in a shared directory.
-  const prefix = `${directory}/${cluster.name}-${cluster.id}-`
+  const prefix = `${directory}/${namePrefixOf(managed)}`
   const pathAt = (wallMs: number) => `${prefix}${fileTimestamp(wallMs)}.tar`
   // Files with a future timestamp neither delay nor displace new backups.
   const existing = () =>
@@ -86,6 +86,12 @@ export function scheduleBackups(managed: ManagedCluster): void {
     backUpIfDue,
     pollingClock(clock, schedule.everyMs / 100),
   )
+}
+
+/** The ids keep retention away from other clusters, and from a copy's original, in a shared directory. */
+function namePrefixOf({ platform, cluster, dir }: ManagedCluster): string {
+  const copyId = cluster.backups?.directory && copyIdOf(platform.files, dir)
+  return `${cluster.name}-${cluster.id}${copyId ? `.${copyId}` : ''}-`
 }
 
 /** With `--json`, a failed `skedia` prints its error as an object. A hook, or a crash, writes to stderr. */

@@ -101,7 +101,7 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
     network = await startClusterNetwork(options, cluster)
     steps.done('network', networkDetail(cluster))
     managed = new ManagedCluster(options, supervisorOf(options, cluster, network))
-    services = await openServices(options, managed, release)
+    services = await openServices(options, managed, { network, lock })
     await startProcesses(managed, options, !existing && !options.backup)
     const images = cluster.runtime.kind === 'runc' ? sampleImages(options) : Promise.resolve()
     const adminTls = clusterIdentity(platform.files, dir, supervisorIdentityName(cluster))

@@ -27,6 +27,7 @@ import { removeNodes, tryRemoveNodes } from '../network/node-cleanup.ts'
 import { Journal } from '../state/directory/journal.ts'
 import { hasMemberData } from '../state/store/member-data.ts'
 import { killOrphans } from '../host/orphans.ts'
+import { claimNodes, releaseNodes } from '../host/ownership.ts'
 import { pendingNodeCommands } from '../definition/node-identity.ts'
 
 export interface PreflightOptions {
@@ -65,6 +66,7 @@ export async function defineCluster(
     existing,
     requested: options.runtime ?? (existing ? undefined : backup?.cluster.runtime.kind),
   })
+  if (existing !== undefined) claimNodes(platform, { cluster: existing, dir })
   const resolve = async (
     requested: UpOptions,
     before: ClusterFile | undefined,
@@ -99,6 +101,7 @@ export async function defineCluster(
     : await resolve(options.requested, existing && continued(options, existing, journal))
   for (const note of ephemeralPortNotes(platform.files, cluster.basePort)) options.onNote(note)
   defineAddress(platform, { cluster, dir }, backup ? undefined : existing)
+  claimNodes(platform, { cluster, dir })
   journal.drop(({ kind }) => kind === 'upgrade')
   try {
     rememberCluster(shell, platform.files, { dir, cluster })
@@ -140,6 +143,7 @@ async function removeOldNetwork(
   next: ClusterFile,
 ): Promise<void> {
   if (next.network) return removeNodes(platform, { cluster: old, dir })
+  releaseNodes(platform.files, old)
   for (const { text, fixes } of await tryRemoveNodes(platform, { cluster: old, dir }))
     onNote([`could not remove ${text}`, ...fixes.map(({ command }) => command)].join(' · '))
 }

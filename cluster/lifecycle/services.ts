@@ -34,7 +34,7 @@ export interface Services {
 export async function openServices(
   options: ServicesOptions,
   managed: ManagedCluster,
-  onStopped: () => Promise<void>,
+  held: { readonly network: Component; readonly lock: { release(): void } },
 ): Promise<Services> {
   const { platform, supervisor } = managed
   const { machine } = managed.cluster
@@ -62,7 +62,7 @@ export async function openServices(
   }
   const release = async () => {
     await closeOpened()
-    await onStopped()
+    await held.network.close()
   }
   return {
     dashboard: control.dashboardLink,
@@ -75,16 +75,19 @@ export async function openServices(
       // Closing removes the control file, so `down --purge` knows that no kubelet will restart a killed pod.
       if (managed.cluster.network) await control.close()
       try {
-        await givePodsGrace({ ...platform, log: supervisor.log }, managed)
+        await givePodsGrace({ ...platform, log: supervisor.log }, managed).finally(async () => {
+          await supervisor.stop()
+          await release()
+        })
+        await endPodsAndRules(platform, managed)
       } finally {
-        await supervisor.stop()
-        await release()
+        held.lock.release()
       }
-      await endPodsAndRules(platform, managed)
     },
     stopNow: async () => {
       await Promise.all([managed.close(), supervisor.stopNow()])
       await release()
+      held.lock.release()
     },
   }
 }

@@ -27,7 +27,8 @@ import {
 } from './bring-up.ts'
 import { requireControl } from '../supervisor/control-client.ts'
 import { resumeInBackground, startMaintenance } from './maintenance.ts'
-import { findChildren, killOrphans, type RecordedChild } from '../host/orphans.ts'
+import { findChildren, killOrphans } from '../host/orphans.ts'
+import type { RecordedChild } from '../host/ownership.ts'
 import { awaitServing } from '../supervisor/readiness.ts'
 import { openServices, type Services } from './services.ts'
 import type { Predecessor } from '../supervisor/watchdog.ts'
@@ -80,7 +81,7 @@ export async function succeed(given: BringUpOptions, predecessor: Predecessor): 
   const standby = { ...options, isStandby: true }
   const network = await startClusterNetwork(standby, cluster)
   const managed = new ManagedCluster(options, supervisorOf(standby, cluster, network))
-  const { supervisor, paths } = managed
+  const { supervisor } = managed
   // The relay to a registry proxy has a new port.
   const hasSameProxy = JSON.stringify(network.kubeletEnv) === JSON.stringify(predecessor.kubeletEnv)
   const isKept = (child: RecordedChild) =>
@@ -89,7 +90,7 @@ export async function succeed(given: BringUpOptions, predecessor: Predecessor): 
         pid === child.pid && phase === 'running' && (kind !== 'kubelet' || hasSameProxy),
     )
   // A child that is not in the record would exit by itself; see `adoption.ts`.
-  const children = findChildren(platform, paths.children, isKept)
+  const children = findChildren(platform, dir, isKept)
   await killOrphans(platform, dir, ({ pid }) => !children.some((child) => child.pid === pid))
   await supervisor.adopt(
     predecessor,
@@ -176,10 +177,7 @@ async function assumeServices(
       await standby.prepare?.()
       if (managed.cluster.runtime.rootless && network === standby.network)
         network = await startClusterNetwork(options, managed.cluster)
-      return await openServices(options, managed, async () => {
-        await network.close()
-        lock?.release()
-      })
+      return await openServices(options, managed, { network, lock })
     } catch (error) {
       // There is no control port yet, so `status` cannot give this advice.
       const fix = fullDiskError(error, dir)?.fixes[0]

@@ -2,18 +2,16 @@
 import { silencesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { adoptProcess } from '../../lib/platform/node/process-table.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { clusterPaths } from '../definition/cluster-file.ts'
 import { readControlFile } from '../state/directory/control-file.ts'
 import { findChildren, watchdogName } from '../host/orphans.ts'
 
 /** Resolves when no supervisor of the cluster in `dir` knows this process, and no watchdog is about to. */
 export async function untilAbandoned(platform: Platform, dir: string): Promise<void> {
-  const { children, control } = clusterPaths(dir)
   const own = platform.processes.pid
   for (;;) {
     // Read the list of children before the control file, because a successor writes them in the other order.
-    const listed = findChildren(platform, children, ({ name, pid }) => pid === own || name === watchdogName)
-    const guardian = readControlFile(platform, control) ?? listed.find(({ pid }) => pid !== own)
+    const listed = findChildren(platform, dir, ({ name, pid }) => pid === own || name === watchdogName)
+    const guardian = readControlFile(platform, dir) ?? listed.find(({ pid }) => pid !== own)
     if (guardian === undefined || !listed.some(({ pid }) => pid === own)) return
     await adoptProcess(guardian.pid, silencesMs.watches).exited
   }

@@ -55,13 +55,12 @@ export function connectControl(
   found: FoundCluster,
   userTimeoutMs?: number,
 ): ControlClient | undefined {
-  const path = clusterPaths(found.dir).control
-  const control = readControlFile(platform, path)
+  const control = readControlFile(platform, found.dir)
   if (control === undefined) return undefined
   const timeoutMs = userTimeoutMs ?? defaultTimeoutMs
   const clock = userTimeoutMs ? platform.clock : stretched(platform.clock)
   const client = platform.network.httpClient({ connectTimeoutMs: timeoutMs })
-  const isAlive = () => readControlFile(platform, path)?.pid === control.pid
+  const isAlive = () => readControlFile(platform, found.dir)?.pid === control.pid
   const call = <T>(method: string, route: string, body?: unknown): Promise<T> =>
     unlessFrozen(platform, control.pid, (signal) =>
       fetchText({ clock }, client, {

@@ -12,7 +12,8 @@ import {
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
 import { type RelaySource, scrapeAnnotationsOf } from './metrics-relay.ts'
-import { recordChildren, type RecordedChild } from '../host/orphans.ts'
+import { recordChildren } from '../host/orphans.ts'
+import type { RecordedChild } from '../host/ownership.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 import { machinesOf, machineWith } from '../definition/machines.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'

@@ -18,7 +18,8 @@ import { canOpenFiles } from '../../lib/component/descriptors.ts'
 import type { Shell } from '../host/shell.ts'
 import { Journal } from '../state/directory/journal.ts'
 import { type ControlFile, readControlFile } from '../state/directory/control-file.ts'
-import { childLabel, watchdogName } from '../host/orphans.ts'
+import { watchdogName } from '../host/orphans.ts'
+import { childLabel } from '../host/ownership.ts'
 import { type ProcessView, SupervisedProcess } from '../host/supervised-process.ts'
 import { decodeFault, encodeFault, type WireFault } from './wire-fault.ts'
 
@@ -86,7 +87,7 @@ export class Watchdog {
 
   start(): Promise<void> {
     const { platform, dir } = this.#options
-    this.#control = readControlFile(platform, clusterPaths(dir).control)
+    this.#control = readControlFile(platform, dir)
     this.#scheduleHeartbeat()
     return this.#process.start()
   }
@@ -136,13 +137,12 @@ export async function awaitSupervisorExit(options: WatchdogOptions): Promise<Pre
   )
   cancel()
   const predecessor = parsed()
-  const path = clusterPaths(dir).control
-  while (predecessor && readControlFile(platform, path)?.pid === predecessor.control.pid)
+  while (predecessor && readControlFile(platform, dir)?.pid === predecessor.control.pid)
     await sleep(platform.clock, backoffs.urgent.baseMs)
   // systemd and an upgrade each start a successor themselves.
   const isVacant =
-    platform.files.exists(path) &&
-    readControlFile(platform, path) === undefined &&
+    platform.files.exists(clusterPaths(dir).control) &&
+    readControlFile(platform, dir) === undefined &&
     !shell.env['SKEDIA_SERVICE'] &&
     !new Journal(platform, dir).entries().some(({ intent }) => intent.kind === 'upgrade')
   return isVacant ? predecessor : undefined

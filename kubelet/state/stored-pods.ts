@@ -29,7 +29,10 @@ const signalTimeoutMs = 30_000
 const pollMs = 5
 
 /** One entry for each sandbox, oldest first. */
-export function readStoredPods({ files, processes }: Host, rootDir: string): readonly StoredPod[] {
+export function readStoredPods(
+  { files, processes }: Omit<Host, 'clock'>,
+  rootDir: string,
+): readonly StoredPod[] {
   const pathsIn = (path: string) =>
     files.exists(path) ? files.list(path).map((name) => `${path}/${name}`) : []
   const containers = pathsIn(`${rootDir}/containers`)

@@ -14,6 +14,8 @@ export interface FileStat {
   readonly modifiedMs: number
   /** Distinguishes successive files at the same path. */
   readonly inode: number
+  /** The file system, within which an inode is unique. Absent in simulations. */
+  readonly device?: number
 }
 
 /** A file that stays readable after it has been renamed or removed. */

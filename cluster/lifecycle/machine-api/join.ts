@@ -19,6 +19,7 @@ import { newEntry } from '../../state/directory/journal.ts'
 import { rebuildOperation, settleRebuild } from '../../operations/rebuild/rebuild.ts'
 import { runOperation } from '../../operations/runner.ts'
 import { killOrphans } from '../../host/orphans.ts'
+import { claimNodes } from '../../host/ownership.ts'
 import { version } from '../../version.ts'
 import { defineAddress } from '../../machines/address-change.ts'
 import { type Discovery, type JoinGrant, mapSettingFiles } from './join-grant.ts'
@@ -60,6 +61,7 @@ export async function enroll(platform: ClusterPlatform, shell: Shell, options: J
         fixes: [{ command: 'skedia join … --name other' }],
       })
     requireRootRuntime(await chooseRuntime(shell, platform, { dir, requested: 'runc', existing }))
+    if (existing) claimNodes(platform, { cluster: existing, dir })
     const former = existing?.machine?.address
     const address =
       options.address ??

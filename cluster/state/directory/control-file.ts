@@ -1,11 +1,13 @@
 /**
  * `run/supervisor.json`: the control port and its token, readable only by the cluster's owner. It is ignored
- * if its process has exited.
+ * if its process has exited, and in a copy of the directory.
  */
 import type { Files } from '../../../lib/platform/files.ts'
 import { toHex } from '../../../lib/platform/encoding/hex.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import type { Processes } from '../../../lib/platform/processes.ts'
+import { clusterPaths } from '../../definition/cluster-file.ts'
+import { ownsRecordedProcesses } from '../../host/ownership.ts'
 
 export interface ControlFile {
   readonly pid: number
@@ -34,11 +36,12 @@ export function removeControlFile({ files, log }: Pick<Platform, 'files' | 'log'
   }
 }
 
-/** Undefined if no supervisor is running. */
+/** Undefined if the cluster in `dir` has no running supervisor. */
 export function readControlFile(
   platform: { readonly files: Files; readonly processes: Processes },
-  path: string,
+  dir: string,
 ): ControlFile | undefined {
+  const path = clusterPaths(dir).control
   if (!platform.files.exists(path)) return undefined
   let parsed: unknown
   try {
@@ -46,7 +49,7 @@ export function readControlFile(
   } catch {
     return undefined // truncated by a crash
   }
-  if (!isControlFile(parsed)) return undefined
+  if (!isControlFile(parsed) || !ownsRecordedProcesses(platform.files, dir)) return undefined
   return platform.processes.find(parsed.pid)?.startTicks === parsed.startTicks ? parsed : undefined
 }
 

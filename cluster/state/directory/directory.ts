@@ -6,6 +6,7 @@ import { CliError } from '../../../lib/component/cli-error.ts'
 import { fullDiskFixes, readOnlyDiskFix } from '../../../lib/component/disk-fixes.ts'
 import { clusterPaths, readClusterFile } from '../../definition/cluster-file.ts'
 import { quoted } from '../../../lib/platform/encoding/shell-words.ts'
+import { findRunningOriginal, recordHome, runsElsewhere } from '../../host/ownership.ts'
 import type { Shell } from '../../host/shell.ts'
 import { readControlFile } from './control-file.ts'
 import { requireAccess } from './location.ts'
@@ -65,20 +66,28 @@ export function nameAt(files: Files, dir: string): string | undefined {
   }
 }
 
-/** Ensures that a cluster has one supervisor. @throws CliError E_ALREADY_RUNNING */
+/**
+ * Ensures that a cluster has one supervisor. From then on, the processes that the directory records are its
+ * own. @throws CliError E_ALREADY_RUNNING
+ */
 export function lockDirectory(
   platform: { readonly disk: Disk; readonly files: Files; readonly processes: Processes },
-  options: { readonly dir: string; readonly name: string },
+  { dir, name }: { readonly dir: string; readonly name: string },
 ): { release(): void } {
-  const paths = clusterPaths(options.dir)
-  const running = readControlFile(platform, paths.control)
+  const running = readControlFile(platform, dir)
+  if (running !== undefined) throw alreadyRunning(name, `its supervisor is process ${running.pid}`)
+  const original = findRunningOriginal(platform, dir)
+  if (original !== undefined) throw runsElsewhere(platform.files, dir, original)
+  let lock: { release(): void } | undefined
   try {
-    if (running === undefined) return platform.disk.lock(paths.run)
+    lock = platform.disk.lock(clusterPaths(dir).run)
+    recordHome(platform.files, dir)
+    return lock
   } catch (error) {
+    lock?.release()
     if (!(error instanceof FilesError) || error.code !== 'ELOCKED') throw error
-    throw alreadyRunning(options.name, error.message)
+    throw alreadyRunning(name, error.message)
   }
-  throw alreadyRunning(options.name, `its supervisor is process ${running.pid}`)
 }
 
 function alreadyRunning(name: string, found: string): CliError {

@@ -7,6 +7,7 @@ import { CliError } from '../../../lib/component/cli-error.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../../definition/cluster-file.ts'
 import { quoted } from '../../../lib/platform/encoding/shell-words.ts'
+import { readClusterId } from '../../host/ownership.ts'
 import type { Shell } from '../../host/shell.ts'
 import {
   requireTrustedDirectory,
@@ -72,7 +73,7 @@ export function requireAccess(shell: Shell, files: Files, dir: string): void {
 
 /**
  * The index of clusters created with `--dir`. The file `<id>` contains the directory, and `<id>.mount` the
- * mount point of its disk.
+ * mount point of its disk. Copies of a cluster have the files `<id>-2` and so on.
  */
 function indexDirectory(shell: Shell, files: Files): string {
   return `${stateHome(shell, files)}/elsewhere`
@@ -98,24 +99,48 @@ export function readIndex(
 }
 
 /** Lets commands find a cluster outside the state directory by name. */
-export function rememberCluster(shell: Shell, files: Files, { dir, cluster }: FoundCluster): void {
+export function rememberCluster(shell: Shell, files: Files, found: FoundCluster): void {
+  const { dir, cluster } = found
   if (dir === canonicalPath(files, `${stateHome(shell, files)}/${cluster.name}`)) return
-  files.makeDirectory(indexDirectory(shell, files))
-  files.write(`${indexDirectory(shell, files)}/${cluster.id}`, dir)
+  const index = indexDirectory(shell, files)
+  files.makeDirectory(index)
+  const [own] = indexRecordsOf(shell, files, found)
+  let record = own ?? `${index}/${cluster.id}`
+  for (let count = 2; own === undefined && files.exists(record); count += 1)
+    record = `${index}/${cluster.id}-${count}`
+  files.write(record, dir)
   const mounts = mountPointsUnder(files, '/').filter((path) => `${dir}/`.startsWith(`${path}/`))
   const [mount] = mounts.toSorted((one, other) => other.length - one.length)
-  const record = `${indexDirectory(shell, files)}/${cluster.id}.mount`
-  if (mount === undefined) files.remove(record)
-  else files.write(record, mount)
+  if (mount === undefined) files.remove(`${record}.mount`)
+  else files.write(`${record}.mount`, mount)
+}
+
+/** The records with the cluster's id that name its directory, or one from which it has been moved. */
+function indexRecordsOf(shell: Shell, files: Files, found: FoundCluster): readonly string[] {
+  const { id } = found.cluster
+  const entries = readIndex(shell, files).filter(({ record }) =>
+    record.startsWith(`${indexDirectory(shell, files)}/${id}`),
+  )
+  const own = entries.filter(({ dir }) => dir === found.dir)
+  const stale = entries.filter(
+    ({ record, dir }) => readClusterId(files, dir) !== id && missingMountOf(files, record) === undefined,
+  )
+  return [...own, ...stale].map(({ record }) => record)
+}
+
+/** The mount point of the record's disk, if that disk is not mounted. */
+function missingMountOf(files: Files, record: string): string | undefined {
+  if (!files.exists(`${record}.mount`)) return undefined
+  const mount = files.readText(`${record}.mount`)
+  return mount === '' || mountPointsUnder(files, '/').includes(mount) ? undefined : mount
 }
 
 /** A new cluster would be created in the mount point, and hidden when the disk returns. @throws CliError */
 export function requireMountedDisk(shell: Shell, files: Files, dir: string): void {
   if (files.exists(clusterPaths(dir).clusterFile)) return
   for (const { record } of readIndex(shell, files).filter((entry) => entry.dir === dir)) {
-    if (!files.exists(`${record}.mount`)) continue
-    const mount = files.readText(`${record}.mount`)
-    if (mount === '' || mountPointsUnder(files, '/').includes(mount)) continue
+    const mount = missingMountOf(files, record)
+    if (mount === undefined) continue
     throw new CliError({
       code: 'E_DATA',
       message: `the cluster in ${dir} is missing`,
@@ -130,9 +155,9 @@ export function requireMountedDisk(shell: Shell, files: Files, dir: string): voi
 }
 
 /** Reverts `rememberCluster`. */
-export function forgetCluster(shell: Shell, files: Files, { cluster }: FoundCluster): void {
-  for (const name of [`${cluster.id}.mount`, cluster.id])
-    files.remove(`${indexDirectory(shell, files)}/${name}`)
+export function forgetCluster(shell: Shell, files: Files, found: FoundCluster): void {
+  for (const record of indexRecordsOf(shell, files, found))
+    for (const path of [`${record}.mount`, record]) files.remove(path)
 }
 
 /**

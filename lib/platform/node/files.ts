@@ -46,6 +46,7 @@ function statOf(path: string): FileStat | undefined {
       gid: stat.gid,
       modifiedMs: stat.mtimeMs,
       inode: stat.ino,
+      device: stat.dev,
     }
   )
 }

@@ -2,40 +2,82 @@
  * Temporary directories that a later process can remove if their owner was killed. The name identifies the
  * owner, so there is no moment at which a directory exists without that record:
  *
- *     skedia-<kind>-<process table>-<pid>-<start time>-<random>
+ *     skedia-<kind>-<process table>-<pid>-<start time>-<random><checksum>
  *
- * A file whose name adds an extension to the name of a directory has the same owner.
+ * The checksum covers the rest of the path and the directory's inode. A copy, an unpacked archive or a moved
+ * directory therefore never passes for the original, whatever its name.
  */
-import { existsSync, lstatSync, mkdtempSync, readdirSync, readlinkSync, realpathSync } from 'node:fs'
+import {
+  existsSync,
+  lstatSync,
+  mkdtempSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs'
 import { hostname, tmpdir } from 'node:os'
 import { crc32 } from 'node:zlib'
 import { processStartTicks } from './process-table.ts'
 
-const ownedPath = /\/skedia-[a-z]+-(\w+)-(\d+)-(\d+)-\w{6}(\.[\w.]+)?$/
+const checksumLength = 4
+const ownedPath = /^(.*\/skedia-[a-z]+-(\w+)-(\d+)-(\d+)-\w{6})(\w{4})?$/
+const keptMarker = '.skedia-keep'
 
 /** `kind` is a word in lower case. @returns the canonical path */
 export function createOwnedDirectory(kind: string): string {
   const owner = `${processTableId()}-${process.pid}-${processStartTicks(process.pid)}`
-  return mkdtempSync(`${realpathSync(tmpdir())}/skedia-${kind}-${owner}-`)
+  const stem = mkdtempSync(`${realpathSync(tmpdir())}/skedia-${kind}-${owner}-`)
+  const path = stem + checksumOf(stem, lstatSync(stem).ino)
+  renameSync(stem, path)
+  return path
 }
 
-/** The abandoned paths in the temporary directory, of all kinds or of one. */
-export function findAbandoned(kind = ''): readonly string[] {
+/** If `path` is such a directory, hands it over to the user, so that it is never taken for abandoned. */
+export function keepOwnedDirectory(path: string): void {
+  if (ownedPath.test(path)) writeFileSync(`${path}/${keptMarker}`, '')
+}
+
+/** The paths in the temporary directory whose names are of this module, of all kinds or of one. */
+export function listOwnedDirectories(kind = ''): readonly string[] {
   try {
     const parent = realpathSync(tmpdir())
     const names = readdirSync(parent).filter((name) => name.startsWith(`skedia-${kind}`))
-    return names.map((name) => `${parent}/${name}`).filter(isAbandoned)
+    return names.map((name) => `${parent}/${name}`).filter((path) => ownedPath.test(path))
   } catch {
     return [] // the temporary directory is missing, or may not be listed
   }
 }
 
-/** Whether this user created `path`, which need not exist any more, in a process that has certainly ended. */
-export function isAbandoned(path: string): boolean {
-  const [, table, pid, startTicks] = ownedPath.exec(path) ?? []
-  if (table !== processTableId() || processStartTicks(Number(pid)) === Number(startTicks)) return false
-  const stat = lstatSync(path, { throwIfNoEntry: false })
-  return stat === undefined || (!stat.isSymbolicLink() && stat.uid === process.getuid?.())
+/** The abandoned directories of one kind in the temporary directory. */
+export function findAbandoned(kind: string): readonly string[] {
+  return listOwnedDirectories(kind).filter((path) => abandonmentOf(path) === 'abandoned')
+}
+
+/**
+ * - `abandoned`: this user created `path`, which need not exist any more, in a process that has ended.
+ * - `unproven`: the name says so, but has no checksum, like those of releases up to 0.9.0. It may be a copy.
+ * - `kept`: anything else.
+ */
+export function abandonmentOf(path: string): 'abandoned' | 'unproven' | 'kept' {
+  const [, stem = '', table, pid, startTicks, checksum] = ownedPath.exec(path) ?? []
+  if (table !== processTableId() || processStartTicks(Number(pid)) === Number(startTicks)) return 'kept'
+  try {
+    const stat = lstatSync(path)
+    if (!stat.isDirectory() || stat.uid !== process.getuid?.()) return 'kept'
+    const names = readdirSync(path)
+    if (names.includes(keptMarker)) return 'kept'
+    // The owner may have been killed before it added the checksum.
+    if (checksum === undefined) return names.length === 0 ? 'abandoned' : 'unproven'
+    return checksum === checksumOf(stem, stat.ino) ? 'abandoned' : 'kept'
+  } catch {
+    return existsSync(path) ? 'kept' : 'abandoned'
+  }
+}
+
+function checksumOf(stem: string, inode: number): string {
+  return crc32(`${stem} ${inode}`).toString(36).padStart(checksumLength, '0').slice(-checksumLength)
 }
 
 /** Containers and machines can share a directory, and the pid of one means nothing in another. */

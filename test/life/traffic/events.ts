@@ -1,5 +1,5 @@
 /** Causes each event with the commands that a user would type. */
-import { clusterPaths, processesOfKind } from '../../../cluster/definition/cluster-file.ts'
+import { processesOfKind } from '../../../cluster/definition/cluster-file.ts'
 import { readControlFile } from '../../../cluster/state/directory/control-file.ts'
 import { findChildren } from '../../../cluster/host/orphans.ts'
 import { defined, unreachable } from '../../../lib/platform/assert.ts'
@@ -144,7 +144,6 @@ function observe({ platform }: Site, durationMs: number): Promise<void> {
 }
 
 function pidOf({ platform, dir }: Site, name: string): number | undefined {
-  const { control, children } = clusterPaths(dir)
-  if (name === 'supervisor') return readControlFile(platform, control)?.pid
-  return findChildren(platform, children, (child) => child.name === name)[0]?.pid
+  if (name === 'supervisor') return readControlFile(platform, dir)?.pid
+  return findChildren(platform, dir, (child) => child.name === name)[0]?.pid
 }
