@@ -1,8 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { fakeShell } from '../../cluster/host/testing/fakes.ts'
-import { readRun } from '../../harness/report/index.ts'
+import { findingsOfHistory } from '../../harness/checkers/user-run.ts'
+import { readHistoryFile } from '../../harness/history/history-file.ts'
+import { models, readRun } from '../../harness/report/index.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
+import { warningsOf } from '../../lib/platform/testing/warnings.ts'
 import { main } from '../main.ts'
 
 const op = (process: number, f: string, value: string, result = value, type = 'ok', rest = ''): string =>
@@ -120,4 +123,50 @@ t.test('the report of a long history is an excerpt, and counts all of it', async
   t.match(await replay('--model', 'register'), { code: 0, text: /30000 operations succeeded/ })
   t.match([saved().calls?.length, saved().omittedCalls], [20_000, { ok: 10_000 }])
   t.match(readFileSync(`${root}/runs/latest/report.html`, 'utf8'), 'only 20,000 operations')
+})
+
+t.test('the name of a lock is a key, and is not dropped in silence', async (t) => {
+  const acquire = (process: number, name: string) => op(process, 'acquire', `"${name}"`)
+  const cases = [
+    ['two locks', acquire(0, 'a') + acquire(1, 'b'), 0],
+    ['two locks, of which one is held twice', acquire(0, 'a') + acquire(1, 'b') + acquire(2, 'a'), 1],
+  ] as const
+  for (const [name, history, code] of cases)
+    await t.test(name, async (t) => {
+      const { replay } = fileWith(t, history)
+      const refused = await replay('--model', 'mutex')
+      t.match(refused, { code: 64, text: /line 3: .*the name of a lock/ })
+      t.match(await replay(...advisedFlags(refused.text)), { code })
+    })
+  const operations = readHistoryFile(createNodeFiles(), fileWith(t, cases[0][1]).root)
+  t.match(await warningsOf(() => findingsOfHistory(operations, { model: models.mutex() })), [
+    /name of a lock/,
+  ])
+})
+
+t.test('a log of two runs is refused with the line between them', async (t) => {
+  const log = (source: string, text: string) =>
+    `INFO [2026-01-01 00:00:00,000] main - jepsen.${source} ${text}\n`
+  const write = log('util', '0\t:invoke\t:write\t1') + log('util', '0\t:ok\t:write\t1')
+  const start = log('core', 'Running test:')
+  const end = log('core', 'Run complete, writing')
+  const cases = [
+    ['one run', start + write + end, { code: 0 }],
+    ['a second run without operations', start + write + end + start, { code: 0 }],
+    ['two runs', start + write + end + start + write, { code: 64, text: /line 5: another run/ }],
+    ['two runs without a heading', write + end + write, { code: 64, text: /line 3: another run/ }],
+  ] as const
+  for (const [name, text, expected] of cases)
+    await t.test(name, async (t) => {
+      t.match(await fileWith(t, text).replay('--model', 'register'), expected)
+    })
+})
+
+t.test('times in nanoseconds are refused with the cause', async (t) => {
+  const times = '"callMs": 1790000000000010000, "returnMs": 1790000000000015000'
+  for (const fields of ['"type": "write", "value": 1', '"input": {"type": "write", "value": 1}'])
+    await t.test(fields, async (t) => {
+      const result = await fileWith(t, `{${fields}, ${times}}`).replay('--model', 'register')
+      t.match(result, { code: 64, text: /line 1 has a callMs that is too large .*nanoseconds/ })
+    })
 })

@@ -6,13 +6,16 @@ import {
   adviceOnWorkload,
   type AnyModel,
   type Fields,
+  HistoryExceedsHeap,
   type HistoryFile,
   historyPathOf,
   isFromCatalog,
+  isNamedLock,
   type KeySource,
   loadHistory,
   notesOnFile,
   runOfFile,
+  runOfUnreadFile,
   withTerminalProgress,
   withUnusedValues,
   writeRun,
@@ -53,6 +56,10 @@ export async function checkHistoryFile(shell: Shell, given: string, flags: Histo
     if (file.operations.length > largeHistoryMin) collectGarbage()
     return await checkFile(shell, path, file, flags)
   } catch (cause) {
+    if (cause instanceof HistoryExceedsHeap) {
+      const run = { ...runOfUnreadFile(cause.message), command: commandOf(path, flags) }
+      return concludeRun(shell, run, { json: flags.json, keep: () => undefined })
+    }
     if (!(cause instanceof RangeError || cause instanceof FilesError || cause instanceof CliError))
       throw cause
     const advice = adviceOnWorkload(sample)
@@ -92,10 +99,7 @@ async function checkFile(
     guarantee: name === 'list-append' ? 'strictly serializable' : undefined,
     notes,
   }
-  if (
-    run.verdict.result === 'unknown' &&
-    file.operations.some(({ returnMs }) => typeof returnMs === 'number')
-  )
+  if (run.verdict.doubts.some((reason) => reason.includes('raise that limit')))
     shell.stderr.write(
       ' ! to raise a limit, pass --model a module that also exports limits = { stepsMax, memoryBytes }\n',
     )
@@ -130,7 +134,10 @@ function refuseDoubts(path: string, file: HistoryFile, flags: HistoryFlags, mode
       `line ${line}: the field "${name}" may hold ${suspicion}, but the model does not use it`,
   )
   const ignore = [...ignored, ...doubtful.map(([name]) => name)].join()
+  const hasNamedLocks =
+    file.format.startsWith('Jepsen') && file.keySource === 'none' && file.operations.every(isNamedLock)
   throw refusal(path, found.join('; '), [
+    ...(hasNamedLocks ? [fix({ keys: 'pairs' }, 'if each value names a lock')] : []),
     fix({ ignore }, 'if that does not change the meaning of an operation'),
   ])
 }

@@ -15,7 +15,7 @@ import {
   problemOfOperation,
   type Timed,
 } from '../history/model-operation.ts'
-import { valueKey } from '../history/values.ts'
+import { requireComparable } from '../history/values.ts'
 import { Budget, type BudgetOptions, inTurns, LimitReached, type Task } from './engine/budget.ts'
 import { findOrder, type SearchResult } from './engine/search.ts'
 import { flawOf } from './engine/verify.ts'
@@ -87,9 +87,16 @@ function check(history: History, model: AnyModel, budget: Budget): ModelVerdict 
   return { result: 'held' }
 }
 
-function adviceOn({ length }: readonly Exchange[], model: AnyModel, budget: Budget): string {
-  if (length * decisionCost.bytes > budget.memoryBytes)
-    return ` to ${length * decisionCost.bytes} or more, which its ${length} operations need in any order`
+function decisionBytesOf(operations: readonly Exchange[], model: AnyModel): number {
+  const bytesOf = isFromCatalog(model) ? model.decisionBytes : undefined
+  const partsBytes = bytesOf ? operations.reduce((sum, { input }) => sum + bytesOf(input), 0) : 0
+  return Math.max(operations.length * decisionCost.bytes, partsBytes)
+}
+
+function adviceOn(operations: readonly Exchange[], model: AnyModel, budget: Budget): string {
+  const bytes = decisionBytesOf(operations, model)
+  if (bytes > budget.memoryBytes)
+    return ` to ${bytes} or more, which its ${operations.length} operations need in any order`
   const hooks = isFromCatalog(model) ? [] : ['stateKey', 'isReadOnly'].filter((name) => !(name in model))
   const change = hooks.length > 0 ? `give the model ${hooks.join(' and ')}` : 'use each value once'
   return `, ${change}, or record fewer concurrent operations for each key`
@@ -168,9 +175,9 @@ function problemOfValues(
   try {
     for (const name of fields) {
       if (!(name in input)) return `needs the field "${name}" in its input`
-      valueKey(input[name])
+      requireComparable(input[name])
     }
-    if (fields.length === 0) valueKey(exchange.output)
+    if (fields.length === 0) requireComparable(exchange.output)
     return undefined
   } catch (error) {
     return `is refused, because ${messageOf(error)}`
@@ -199,7 +206,7 @@ function* checkGroup(
     verify(order, operations, model, budget)
     return 'verified'
   }
-  if (operations.length >= largeGroupMin) yield operations.length * decisionCost.bytes
+  if (operations.length >= largeGroupMin) yield decisionBytesOf(operations, model)
   budget.spend(operations.length * decisionCost.steps)
   const decision = model.decide?.(operations, model.init())
   if (decision) return 'order' in decision ? verified(decision.order) : decision

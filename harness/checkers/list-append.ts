@@ -5,10 +5,11 @@
  * Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", VLDB
  * 2020.
  */
+import { defined } from '../../lib/platform/assert.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { branchOf, isOk, type Operation } from '../history/history.ts'
 import { listKeys } from '../history/traffic.ts'
-import { addRealTime, type Graph, sortOrFindCycle } from './dependency-graph.ts'
+import { DependencyGraph, realTimeText } from './dependency-graph.ts'
 import { addTo } from './sorted.ts'
 import type { Violation } from './verdict.ts'
 
@@ -19,12 +20,21 @@ interface ListObservation {
   readonly isRead: boolean
 }
 
-/** A number is the moment at which an operation returned. */
-type Dependencies = Graph<Operation | number>
+const labels = ['appended before', 'was read by', 'missed the append of'] as const
+type Link = (from: Operation | undefined, label: (typeof labels)[number], to: Operation | undefined) => void
 
 export function* checkListAppend(operations: readonly Operation[]): Generator<Violation> {
   const writers = writersOf(operations)
-  const graph: Dependencies = new Map()
+  const graph = new DependencyGraph(operations)
+  const vertices = new Map(operations.map((operation, vertex) => [operation, vertex]))
+  const vertexOf = (operation: Operation): number => defined(vertices.get(operation), 'an operation')
+  const operationAt = (vertex: number): Operation => defined(operations[vertex], 'an operation')
+  const linked = new Set<Operation>()
+  const link: Link = (from, label, to) => {
+    if (!from || !to || from === to) return
+    graph.addEdge(vertexOf(from), vertexOf(to), labels.indexOf(label))
+    linked.add(from).add(to)
+  }
   for (const [key, sightings] of sightingsOf(operations)) {
     const longest = sightings.reduce((a, b) => (b.value.length > a.value.length ? b : a))
     const elements = elementsOf(longest.value)
@@ -40,17 +50,13 @@ export function* checkListAppend(operations: readonly Operation[]): Generator<Vi
         `list ${key} was [${longest.value}]: an element appears twice, or its append was rejected`,
         [longest.operation],
       )
-    else addDependencies(graph, order, sightings)
+    else addDependencies(link, order, sightings)
   }
-  addRealTime(
-    graph,
-    [...graph.keys()].filter((vertex) => typeof vertex !== 'number'),
-    isOk,
-  )
-  const cycle = sortOrFindCycle(graph)
-    .cycle?.map(({ to, label }) => (typeof to === 'number' ? undefined : { to, label }))
-    .filter(isDefined)
-  if (!cycle) return
+  graph.addRealTime((vertex) => linked.has(operationAt(vertex)) && isOk(operationAt(vertex)))
+  if (graph.sort()) return
+  const cycle = graph
+    .shortestCycle()
+    .map(({ to, label }) => ({ to: operationAt(to), label: labels[label] ?? realTimeText }))
   const path = cycle.map(({ to, label }) => `${label} #${to.id}`).join(', which ')
   yield violation(
     `transactions form a cycle: #${cycle.at(-1)?.to.id} ${path}`,
@@ -97,15 +103,10 @@ function sightingsOf(operations: readonly Operation[]): ReadonlyMap<string, read
 
 /** `order` holds the writers of one list's elements. */
 function addDependencies(
-  graph: Dependencies,
+  link: Link,
   order: readonly Operation[],
   sightings: readonly ListObservation[],
 ): void {
-  const link = (from: Operation | undefined, label: string, to: Operation | undefined): void => {
-    if (!from || !to || from === to) return
-    addTo(graph, from, { to, label })
-    if (!graph.has(to)) graph.set(to, [])
-  }
   order.forEach((writer, index) => link(writer, 'appended before', order[index + 1]))
   for (const { operation, value, isRead } of sightings) {
     if (!isRead) continue

@@ -3,11 +3,14 @@ import { trusted } from '../../lib/api/meta/json.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
+import { describeHeapShortage, hasHeapRoom } from '../../lib/platform/node/heap-room.ts'
+import { warn } from '../../lib/platform/node/warnings.ts'
+import { findUnusedValue } from '../history/unused-fields.ts'
 import { callOf, isAbsent, type ModelOperation, nameOf } from '../history/model-operation.ts'
 import { asTransaction, parseRegisterOperation, type RegisterHistory } from '../history/register-history.ts'
 import type { Run } from './run.ts'
 import { checkAgainstModel, isFromCatalog, type ModelVerdict, shown, verdictOfModel } from './check-model.ts'
-import type { BudgetOptions } from './engine/budget.ts'
+import { type BudgetOptions, defaultLimits } from './engine/budget.ts'
 import type { AnyModel } from './models/model.ts'
 import { register } from './models/register.ts'
 import { orderShownMax, type Verdict, verdictOf } from './verdict.ts'
@@ -20,10 +23,18 @@ export interface HistoryOptions extends BudgetOptions {
 type Operations = readonly ModelOperation<unknown, unknown>[]
 type UserHistory = readonly (RegisterHistory[number] | Operations[number])[]
 
+/** A smaller history leaves the heap to its search, which `memoryBytes` limits. */
+const largeHistoryMin = 10_000
+/** What validating, verifying and reporting need for each operation, besides `memoryBytes`. */
+const overheadBytes = 200
+/** A search seldom holds more than this for each operation of a large history. */
+const searchBytes = 2000
+
 /** @throws RangeError for an invalid history or model */
 export function runOfHistory(history: UserHistory, options: HistoryOptions = {}): Run {
   const { model } = options
   const { operations, found: checked } = checkUserHistory(history, options)
+  warnOfUnusedValue(operations, model)
   const found = shown(checked)
   const run = blankRun(model ? 'own' : 'registers')
   const transactions = model ? [] : operations.map((each, id) => asTransaction(trusted(each), id))
@@ -66,6 +77,7 @@ export function findingsOfHistory(
   options: HistoryOptions,
 ): { readonly result: Verdict['result']; readonly findings: string } {
   const { operations, found } = checkUserHistory(history, options)
+  warnOfUnusedValue(operations, options.model)
   if (found.result !== 'violated')
     return { result: found.result, findings: 'doubt' in found ? found.doubt : '' }
   const describe = (id: number): string => {
@@ -108,7 +120,32 @@ export function checkUserHistory(
   const isRegister = model && isFromCatalog(model) && 'cas' in model.inputFields
   const isShort = !model || (isRegister && !('input' in propertiesOf(history[0])))
   const operations: Operations = isShort ? Array.from(history, parseRegisterOperation) : history
+  if (!fitsInHeap(operations, limits))
+    return {
+      operations,
+      found: { result: 'unknown', doubt: `checking the history needs ${describeHeapShortage()}` },
+    }
   const clock = createNodeClock()
   const options = { nowMs: () => clock.monotonicMs(), ...limits }
   return { operations, found: checkAgainstModel(operations, model ?? register(), options) }
+}
+
+function fitsInHeap(
+  { length }: Operations,
+  { memoryBytes = defaultLimits.memoryBytes }: BudgetOptions,
+): boolean {
+  if (length < largeHistoryMin) return true
+  return hasHeapRoom(
+    length * overheadBytes + Math.min(memoryBytes, length * searchBytes, defaultLimits.memoryBytes),
+  )
+}
+
+/** `skedia replay` refuses such a history. A program has no flag with which to insist. */
+function warnOfUnusedValue(operations: Operations, model: AnyModel | undefined): void {
+  if (!model || !isFromCatalog(model)) return
+  const suspicion = findUnusedValue(operations, model.inputFields)?.suspicion
+  if (suspicion)
+    warn(
+      `the field "value" of an input may hold ${suspicion}, but the model does not use it; operations on separate objects need a key`,
+    )
 }

@@ -70,7 +70,8 @@ export class EdnReader {
     if (char === '"') return this.#string()
     if (char === '{') return this.#map(depth)
     const isJson = this.#syntax === 'json'
-    if (char === '[' || (char === '(' && !isJson)) return this.#items(depth)
+    // The copy has no spare capacity, which would be most of the memory of a short list.
+    if (char === '[' || (char === '(' && !isJson)) return this.#items(depth).slice()
     this.#skipWord()
     if (this.#at === start) throw this.#error(char === '' ? 'the file ends too early' : `unexpected ${char}`)
     if (char === ':') return this.#slice(this.#keepsColons ? start : start + 1, this.#at)

@@ -2,6 +2,7 @@
 import { trusted } from '../../lib/api/meta/json.ts'
 import { type Files, FilesError } from '../../lib/platform/files.ts'
 import { gunzipAtMost, isGzip, readAtMost } from '../../lib/platform/node/bounded-read.ts'
+import { describeHeapShortage, hasHeapRoom } from '../../lib/platform/node/heap-room.ts'
 import { warn } from '../../lib/platform/node/warnings.ts'
 import { EdnReader } from './edn.ts'
 import { eventTypes, type Fields, JepsenEvents, type PairedEvents } from './jepsen-events.ts'
@@ -30,7 +31,16 @@ export interface ReadOptions {
   readonly onRecord?: (record: Fields) => void
 }
 
+/** The file may be valid, but this process cannot hold its operations. */
+export class HistoryExceedsHeap extends RangeError {
+  constructor() {
+    super(`reading the history needs ${describeHeapShortage()}`)
+  }
+}
+
 const sizeMiBMax = 256
+/** The heap is measured once for this many records. */
+const heapCheckRecords = 32
 /** In the order of preference. Only EDN and JSON have every field. */
 const savedNames = ['history.edn', 'history.json', 'history.jsonl', 'history.txt', 'jepsen.log']
 
@@ -76,7 +86,12 @@ function readText(path: string): string {
   try {
     const stored = readAtMost(path, sizeMiBMax * 2 ** 20)
     const bytes = stored && isGzip(stored) ? gunzipAtMost(stored, sizeMiBMax * 2 ** 20) : stored
-    if (!bytes) throw new RangeError(`the history is larger than ${sizeMiBMax} MiB; split it by key`)
+    if (!bytes)
+      throw new RangeError(
+        `the history is larger than ${sizeMiBMax} MiB; record a shorter one, or split it by key if no operation uses several keys`,
+      )
+    // A string takes two bytes for each character, unless all are in Latin-1.
+    if (!hasHeapRoom(2 * bytes.length)) throw new HistoryExceedsHeap()
     return decode(bytes)
   } catch (cause) {
     if (!(cause instanceof FilesError && cause.code === 'EISDIR')) throw cause
@@ -109,7 +124,10 @@ function parseText(text: string, { keys, onRecord }: ReadOptions): HistoryFile {
   const operations: ModelOperation<unknown, unknown>[] = []
   const unusedFields = new Map<string, UnusedField>()
   let events: JepsenEvents | undefined
+  let recordCount = 0
   for (const [record, line] of layout ? eventsOfLog(text, layout) : new EdnReader(text, syntax).records()) {
+    recordCount += 1
+    if (recordCount % heapCheckRecords === 0 && !hasHeapRoom(0)) throw new HistoryExceedsHeap()
     if (typeof record !== 'object' || record === null || Symbol.iterator in record)
       throw new RangeError(`line ${line}: expected an operation in EDN or JSON, found ${shortText(record)}`)
     const fields = trusted<Record<string, unknown>>(record)

@@ -107,7 +107,7 @@ export class JepsenEvents {
     open.index = index ?? open.index
     open.hasFailed = type === 'fail'
     if (type !== 'info') open.returnMs = atMs
-    if (type === 'ok') open.result = value ?? null
+    if (type === 'ok') open.result = withSharedSteps(value, open.value) ?? null
     return true
   }
 
@@ -150,6 +150,15 @@ export class JepsenEvents {
     this.#firstTimeNs ??= timeNs
     return (timeNs - this.#firstTimeNs) / 1e6
   }
+}
+
+/** The result of a transaction repeats the writes of its invocation. Keeping those once saves memory. */
+function withSharedSteps(result: unknown, invoked: unknown): unknown {
+  if (!isTransaction(result) || !isTransaction(invoked)) return result
+  return result.map((step, at) => {
+    const asked = invoked[at]
+    return asked?.every((part, position) => Object.is(part, step[position])) ? asked : step
+  })
 }
 
 /** A drain dequeues until the queue is empty. If no other event interrupts it, any spacing is exact. */

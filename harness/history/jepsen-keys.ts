@@ -27,6 +27,7 @@ export interface KeyFinding {
 
 /** The value of these functions is their result, so an invocation has nothing in it but a key. */
 export const readFunctions: ReadonlySet<unknown> = new Set(['read', 'get', 'dequeue'])
+const keyOnlyFunctions: ReadonlySet<string> = new Set(['delete', 'acquire', 'release'])
 const otherKnownFunctions: ReadonlySet<string> = new Set(['cas', 'txn', 'delete', 'acquire', 'release'])
 
 export const isPair = (value: unknown): value is readonly [unknown, unknown] =>
@@ -69,17 +70,20 @@ function showsKey({ f, value }: Keyed): boolean {
 }
 
 /** Steps such as `[[:r 1 nil] [:append 2 5]]`. Elle takes them for a transaction, whatever the `:f` is. */
-export function isTransaction(value: unknown): boolean {
+export function isTransaction(value: unknown): value is readonly (readonly unknown[])[] {
   const isStep = (step: unknown): boolean =>
     Array.isArray(step) && step.length === 3 && ['r', 'w', 'append'].includes(step[0])
   return Array.isArray(value) && value.length > 0 && value.every(isStep)
 }
 
-/** Moves the key out of [key value], [key old new], [key], or the bare key of a read. @throws RangeError */
+/**
+ * Moves the key out of [key value], [key old new], [key], or the bare key of a read, a delete or a lock.
+ * @throws RangeError
+ */
 export function unwrap(invocation: Keyed): void {
   const { f, value, result, line } = invocation
   const inner = (list: readonly unknown[]): unknown => (list.length > 2 ? list.slice(1) : (list[1] ?? null))
-  const isBareKey = !Array.isArray(value) && (readFunctions.has(f) || f === 'delete')
+  const isBareKey = !Array.isArray(value) && (readFunctions.has(f) || keyOnlyFunctions.has(f))
   const wrapped: unknown = isBareKey ? [value] : value
   if (!Array.isArray(wrapped) || (isAbsent(wrapped[0]) && !isPair(wrapped)))
     throw new RangeError(`line ${line}: expected [key value], found ${shortText(value)}`)

@@ -14,6 +14,9 @@ const layouts = {
   'history.txt': { event: new RegExp(`^[ \\t]{0,40}${columns}`, 'm'), damagedEvent: /^\d+(\t|\s+:)/ },
 }
 
+/** Jepsen logs the first before the events of a run, and the second after them. */
+const runBoundary = /\bjepsen\.core\b.{0,20}?\b(Running test|Run complete)\b/
+
 export type LogLayout = keyof typeof layouts
 
 /** Undefined if the text is EDN or JSON, or has no event. */
@@ -31,11 +34,20 @@ export function* eventsOfLog(
 ): Generator<readonly [record: unknown, line: number]> {
   // Jepsen prints the error of a completion as it is, so an error may continue on further lines.
   let allowsOtherLines = layout === 'jepsen.log'
+  let hasEvents = false
+  let endOfRunLine: number | undefined
   for (const [index, row] of text.split(/\r\n?|\n/).entries()) {
     const line = index + 1
     const event = layouts[layout].event.exec(row)?.[1]
+    if (hasEvents && !event && runBoundary.test(row)) endOfRunLine = line
     if (row.trim() === '' || (!event && allowsOtherLines && !layouts[layout].damagedEvent.test(row))) continue
     const fields = fieldsOf(event ?? '', line)
+    // Each run has a new database, so the operations of two would contradict each other.
+    if (endOfRunLine !== undefined && fields.process !== 'nemesis')
+      throw new RangeError(
+        `line ${endOfRunLine}: another run follows this line; split the log here, or check each run's directory in store/`,
+      )
+    hasEvents ||= fields.process !== 'nemesis'
     allowsOtherLines = layout === 'jepsen.log' || fields.type !== 'invoke'
     const loggedMs = Date.parse(
       `${/\d{4}-\d\d-\d\d [\d:]{8},\d{3}/.exec(row.slice(0, 40))?.[0].replace(',', '.')}Z`,

@@ -70,12 +70,24 @@ export function problemOfOperation(operation: Recorded): string | undefined {
   if (misspelt) return misspelt
   if (!isAbsent(key) && typeof key !== 'string' && typeof key !== 'number')
     return 'needs a string or a number as its key'
+  const oversized = problemOfLargeTime(operation)
+  if (oversized) return oversized
   if (!Number.isFinite(callMs)) return 'needs a number as its callMs'
   if (isAbsent(returnMs))
     return output === undefined || output === returnMs ? undefined : 'has an output, so it needs a returnMs'
   return Number.isFinite(returnMs) && returnMs >= callMs
     ? undefined
     : 'needs a returnMs from its callMs on, or none'
+}
+
+/** A file's integers become bigints from 2^53 on. Rounding them could make a stale read look concurrent. */
+export function problemOfLargeTime(operation: Pick<Recorded, 'callMs' | 'returnMs'>): string | undefined {
+  const name = (['callMs', 'returnMs'] as const).find((field) => typeof operation[field] === 'bigint')
+  if (name === undefined) return undefined
+  const flaw = Number.isSafeInteger(Number(operation[name]))
+    ? 'is a bigint'
+    : 'is too large for a number to hold exactly (2^53), as nanoseconds since 1970 are'
+  return `has a ${name} that ${flaw}; give each time as a number, in any unit, counted from the start of the run`
 }
 
 export function invalidOperation(operation: unknown, id: number, problem: string): RangeError {

@@ -1,7 +1,7 @@
 /** The short format for a user's history of registers, and the transactions in which a run saves it. */
 import { type Entry, type Operation, type Outcome, steps, type Transaction } from './history.ts'
 import { misspellingIn } from './misspelling.ts'
-import { invalidOperation, isAbsent, type ModelOperation } from './model-operation.ts'
+import { invalidOperation, isAbsent, type ModelOperation, problemOfLargeTime } from './model-operation.ts'
 import { valueText } from './values.ts'
 
 /** Registers are empty at first, which reads as `null` or `undefined`. Values are compared by structure. */
@@ -72,6 +72,8 @@ function problemOf(given: Given): string | undefined {
   if (type === 'delete' && !isAbsent(value)) return 'is a delete, so it cannot have a value'
   if (type !== 'cas' && !isAbsent(expected)) return 'has an expected value, so it needs the type cas'
   if (type !== 'cas' && succeeded === false) return 'has not succeeded, which only a cas can report'
+  const oversized = problemOfLargeTime(given)
+  if (oversized) return oversized
   if (
     !Number.isFinite(callMs) ||
     !(isAbsent(returnMs) || (typeof returnMs === 'number' && returnMs >= callMs))

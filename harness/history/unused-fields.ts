@@ -6,7 +6,9 @@
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import type { Fields, PairedEvents } from './jepsen-events.ts'
 import { readFunctions } from './jepsen-keys.ts'
-import { isAbsent } from './model-operation.ts'
+import { isAbsent, type ModelOperation, shortText } from './model-operation.ts'
+
+type Operation = ModelOperation<unknown, unknown>
 
 const timing = ['key', 'client', 'callMs', 'returnMs', 'index', 'line']
 /** An event's `error` and `exception` only explain its type. */
@@ -30,6 +32,8 @@ const valueNames = /^(v|values|args?|result|output|response|expected|(old|new)(v
 const failures =
   /^(ok|success|succeeded|committed|applied) false|^(failed|timeout|timedout|aborted) true|^(status|outcome) .{0,20}(fail|err|time|unknown|info|abort)|^err(or)? (?!false|$)/i
 const namesMax = 100
+/** By the type of an input that has no field for its value. */
+const valueSuspicions: Readonly<Record<string, string>> = { delete: 'a key', increment: 'an amount' }
 
 export function collectUnusedFields(
   unused: Map<string, UnusedField>,
@@ -48,8 +52,17 @@ export function collectUnusedFields(
 export function withUnusedValues<
   File extends PairedEvents & { readonly unusedFields: ReadonlyMap<string, UnusedField> },
 >(file: File, inputFields: Readonly<Record<string, readonly string[]>>): File {
-  const dropping = file.operations.find(({ input }) => {
-    const { type, value } = propertiesOf(input)
+  const field = findUnusedValue(file.operations, inputFields)
+  return field ? { ...file, unusedFields: new Map(file.unusedFields).set('value', field) } : file
+}
+
+/** The first value that a built-in model drops. */
+export function findUnusedValue(
+  operations: readonly Operation[],
+  inputFields: Readonly<Record<string, readonly string[]>>,
+): UnusedField | undefined {
+  const dropping = operations.filter((operation) => {
+    const { type, value } = inputOf(operation)
     return (
       typeof type === 'string' &&
       !isAbsent(value) &&
@@ -57,10 +70,29 @@ export function withUnusedValues<
       !readFunctions.has(type)
     )
   })
-  if (!dropping) return file
-  const suspicions: Readonly<Record<string, string>> = { delete: 'a key', increment: 'an amount' }
-  const field = { line: dropping.line ?? 1, suspicion: suspicions[String(propertiesOf(dropping.input).type)] }
-  return { ...file, unusedFields: new Map(file.unusedFields).set('value', field) }
+  const [first] = dropping
+  if (!first) return undefined
+  const line = first.line ?? 1
+  if (!isNamedLock(first)) return { line, suspicion: valueSuspicions[String(inputOf(first).type)] }
+  // If all operations on a key have the same value, it changes nothing.
+  const names = new Map<string, string>()
+  const hasOtherName = (operation: Operation): boolean => {
+    const key = String(operation.key ?? '')
+    const name = shortText(inputOf(operation).value)
+    if (!names.has(key)) names.set(key, name)
+    return names.get(key) !== name
+  }
+  const other = dropping.find(hasOtherName)
+  return other ? { line: other.line ?? 1, suspicion: 'the name of a lock' } : { line, suspicion: undefined }
+}
+
+export function isNamedLock(operation: Operation): boolean {
+  const { type, value } = inputOf(operation)
+  return (type === 'acquire' || type === 'release') && !isAbsent(value)
+}
+
+function inputOf(operation: Operation): Readonly<Record<string, unknown>> {
+  return propertiesOf(propertiesOf(operation).input)
 }
 
 function suspicionOf(name: string, record: Fields, form: RecordForm): string | undefined {

@@ -12,6 +12,13 @@ export function valueKey(value: unknown): ValueKey {
   return typeof value === 'number' && Number.isFinite(value) ? value : valueText(value)
 }
 
+/** Builds no text for the lists of numbers and strings that most values are. @throws as `valueText` does */
+export function requireComparable(value: unknown, depth = 0): void {
+  if (typeof value === 'number' || typeof value === 'string' || value === null) return
+  if (Array.isArray(value) && depth < depthMax) for (const item of value) requireComparable(item, depth + 1)
+  else valueText(value, depth)
+}
+
 /**
  * Equal for values of equal structure. It is JSON where that loses nothing. The order of fields and of the
  * entries of Sets and Maps does not count, and neither does the class of an object or of bytes.

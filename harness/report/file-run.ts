@@ -6,10 +6,10 @@ import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import type { Call } from '../../lib/trace/trace.ts'
 import { counted } from '../../lib/trace/wording.ts'
 import { isFromCatalog, shown, verdictOfModel } from '../checkers/check-model.ts'
-import type { AnyModel } from '../checkers/models/model.ts'
+import type { AnyModel, CatalogModel } from '../checkers/models/model.ts'
 import type { Run } from '../checkers/run.ts'
 import { blankRun, checkUserHistory, type HistoryOptions, isWriteOf } from '../checkers/user-run.ts'
-import type { Verdict } from '../checkers/verdict.ts'
+import { type Verdict, verdictOf } from '../checkers/verdict.ts'
 import type { HistoryFile } from '../history/history-file.ts'
 import { isAbsent, linesOf, type ModelOperation, nameOf, shortText } from '../history/model-operation.ts'
 
@@ -30,7 +30,6 @@ export function notesOnFile(file: HistoryFile, name: string, model: AnyModel): s
   const keys = new Set<unknown>()
   for (const list of [operations, failed]) for (const { key } of list) keys.add(String(key ?? ''))
   const builtIn = isFromCatalog(model) ? model : undefined
-  const initial = builtIn && shortText('initial' in builtIn ? builtIn.initial : builtIn.init())
   const restated = operations.filter(
     ({ input, restatedInput }) =>
       builtIn && restatedInput && propertiesOf(restatedInput).type === propertiesOf(input).type,
@@ -39,11 +38,22 @@ export function notesOnFile(file: HistoryFile, name: string, model: AnyModel): s
   return [
     `The file has ${format}: ${ok} ok, ${failed.length} failed and ${unknown} unknown${actions}.`,
     `It has ${keySource === 'none' ? 'no independent keys' : counted(keys.size, 'key')}, ${keySourceTexts[keySource]}.`,
-    `The model is ${name}${builtIn ? `, with the initial value ${initial}` : ''}. ${builtIn?.remark ?? ''}`.trimEnd(),
+    `The model is ${name}${builtIn ? `, ${initialText(builtIn)}` : ''}. ${builtIn?.remark ?? ''}`.trimEnd(),
     restated[0] &&
       `As in Jepsen, a completion's value replaces that of its invocation. They differ in ${counted(restated.length, 'write')}, first in ${linesOf(restated[0])}.`,
     unusedFields.size > 0 && `These fields are ignored: ${[...unusedFields.keys()].join(', ')}.`,
   ].filter((note) => typeof note === 'string')
+}
+
+function initialText(model: CatalogModel<unknown, unknown, unknown>): string {
+  const initial = 'initial' in model ? model.initial : model.init()
+  const isEmptyCollection = (initial instanceof Map || initial instanceof Set) && initial.size === 0
+  return isEmptyCollection ? 'which is empty at first' : `with the initial value ${shortText(initial)}`
+}
+
+/** An inconclusive run, for a file that could not be checked for this reason. */
+export function runOfUnreadFile(reason: string): Run {
+  return { ...blankRun('own'), verdict: verdictOf([], [reason]) }
 }
 
 /**

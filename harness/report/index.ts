@@ -7,10 +7,16 @@ export { stepsText } from './run-trace.ts'
 export { models } from '../checkers/models/catalog.ts'
 export type { AnyModel } from '../checkers/models/model.ts'
 export { isAccepted, isFromCatalog } from '../checkers/check-model.ts'
-export { type HistoryFile, historyPathOf, loadHistory, parseValue } from '../history/history-file.ts'
+export {
+  HistoryExceedsHeap,
+  type HistoryFile,
+  historyPathOf,
+  loadHistory,
+  parseValue,
+} from '../history/history-file.ts'
 export type { Fields } from '../history/jepsen-events.ts'
 export { type KeySource, keySources } from '../history/jepsen-keys.ts'
 export { adviceOnWorkload } from '../history/other-workloads.ts'
-export { withUnusedValues } from '../history/unused-fields.ts'
-export { notesOnFile, runOfFile } from './file-run.ts'
+export { isNamedLock, withUnusedValues } from '../history/unused-fields.ts'
+export { notesOnFile, runOfFile, runOfUnreadFile } from './file-run.ts'
 export { withTerminalProgress } from './terminal-progress.ts'

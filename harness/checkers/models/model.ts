@@ -45,6 +45,8 @@ export interface CatalogModel<State, Input, Output> extends Model<State, Input, 
   readonly holdsVacuously?: boolean
   /** Completes the sentence "operation 3 …" if the operation is invalid in another way. */
   problemOf?(operation: Exchange<Input, Output>): string | undefined
+  /** The memory that `decide` needs for the parts of one operation, if its input can have any size. */
+  decisionBytes?(input: Input): number
   /** Like `step` on one new object, so that verifying an order copies no large state. */
   instance?(): (input: Input, output: Output | undefined) => boolean
   /**
