@@ -69,8 +69,10 @@ function findGlobals() {
   const { URL, URLSearchParams } = require('node:url')
   const { Buffer } = require('node:buffer')
   const { TextDecoder, TextEncoder, transferableAbortController } = require('node:util')
+  // Bun has only a stub of this function, and Deno may lack it.
+  const hasOwnController = !process.versions.bun && transferableAbortController !== undefined
   // jsdom and fake timers may have replaced these classes already, but objects that Node creates still lead to them.
-  const controller = process.versions.bun ? new AbortController() : transferableAbortController()
+  const controller = hasOwnController ? transferableAbortController() : new AbortController()
   const Date = require('node:fs').statSync('/').mtime.constructor
   // A spy hides the method of the prototype. In Bun, the prototype has none.
   const now = Object.getPrototypeOf(performance).now ?? performance.now

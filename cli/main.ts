@@ -10,6 +10,7 @@ import { diskError, isDiskFull } from '../cluster/host/messages/disk-errors.ts'
 import { version } from '../cluster/version.ts'
 import { codeOf, messageOf } from '../lib/platform/assert.ts'
 import { createNodeFiles } from '../lib/platform/node/files.ts'
+import { LevelUnavailable, levelBuildCommand } from '../lib/platform/node/level-package.ts'
 import { catalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
 import { escapeOutput } from './output/terminal.ts'
@@ -138,6 +139,12 @@ function report(shell: Shell, error: unknown): number {
 
 function classify(error: unknown, command: string): CliError {
   if (error instanceof CliError) return error
+  if (error instanceof LevelUnavailable)
+    return new CliError({
+      code: 'E_NOT_BUILT',
+      message: error.message,
+      fixes: [{ command: levelBuildCommand, why: 'compile it, with Python, make and a C++ compiler' }],
+    })
   if (isTimeout(error))
     return new CliError({
       code: 'E_TIMEOUT',

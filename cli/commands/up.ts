@@ -30,6 +30,7 @@ import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
 import { version } from '../../cluster/version.ts'
 import { type Address, formatAddress } from '../../lib/platform/network.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
+import { loadLevel } from '../../lib/platform/node/level-package.ts'
 import { keepOwnedDirectory } from '../../lib/platform/node/owned-directories.ts'
 import { watchParent } from '../../lib/platform/node/parent.ts'
 import { withInputFile } from '../../lib/platform/node/piped-input.ts'
@@ -248,6 +249,8 @@ async function runConfigured(shell: Shell, given: UpFlags): Promise<number> {
   // A bad backup is refused before the directory is touched.
   const backup = await backupOf(shell, flags)
   if (flags.restore === undefined) requireMountedDisk(shell, createNodeFiles(), dir)
+  // A store member would only log this failure, and be restarted until the timeout.
+  if (flags.etcdServers === undefined && !flags.background) loadLevel()
   // A user who starts the cluster of a killed test run does not want the next run to delete it.
   if (!flags.ephemeral && createNodeFiles().exists(clusterPaths(dir).clusterFile)) keepOwnedDirectory(dir)
   if (flags.detach)

@@ -5,7 +5,9 @@ import { tryTool } from '../../cluster/host/network-tools.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { sudoCommand, sudoUserOf } from '../../cluster/host/sudo-user.ts'
 import { version } from '../../cluster/version.ts'
+import { messageOf } from '../../lib/platform/assert.ts'
 import { spaceAt } from '../../lib/platform/node/free-space.ts'
+import { levelBuildCommand, loadLevel } from '../../lib/platform/node/level-package.ts'
 import { raiseOpenFilesCommand } from '../../lib/platform/connections/open-files.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { renderTable } from '../output/table.ts'
@@ -37,6 +39,7 @@ export async function checkMachine(shell: Shell, platform: CheckPlatform): Promi
       result: 'ok',
       found: `skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}`,
     },
+    ...checkLevel(),
     await checkStateDirectory(platform, home, existing),
     await checkOpenFiles(shell, platform),
     // The user runs kubectl, and sudo hides the user's PATH.
@@ -57,6 +60,16 @@ export function renderFindings(findings: readonly Finding[]): string {
     ...(fix === undefined ? [] : [['', `fix: ${fix}`]]),
   ])
   return renderTable(rows, ' ')
+}
+
+/** Has a finding only on the few hosts without a binary. */
+function checkLevel(): readonly Finding[] {
+  try {
+    loadLevel()
+    return []
+  } catch (error) {
+    return [{ check: 'LevelDB', result: 'broken', found: messageOf(error), fix: levelBuildCommand }]
+  }
 }
 
 /** @param existing `home`, or its nearest ancestor that exists */
