@@ -13,6 +13,7 @@ import { createNodeFiles } from '../lib/platform/node/files.ts'
 import { LevelUnavailable, levelBuildCommand } from '../lib/platform/node/level-package.ts'
 import { catalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
+import { adaptAdvice, adaptAdviceText } from './output/advice.ts'
 import { escapeOutput } from './output/terminal.ts'
 import type { Run, SubcommandEntry } from './subcommand.ts'
 
@@ -27,7 +28,7 @@ export async function main(given: Omit<Shell, 'program'>): Promise<number> {
   const [name, ...rest] = shell.args
   try {
     if (name === undefined || name === 'help' || name === '--help' || name === '-h') {
-      shell.stdout.write(rest[0] === 'components' ? componentsHelp() : overview())
+      shell.stdout.write(rest[0] === 'components' ? componentsHelp() : overview(shell.program))
       return name === undefined ? exitCodes.usage : exitCodes.ok
     }
     if (name === '--version' || name === '-V' || name === 'version') {
@@ -72,6 +73,9 @@ function commandNamed(name: string): SubcommandEntry {
   })
 }
 
+/** The standard output of these commands is not advice, and must reach the user unchanged. */
+const printsData: ReadonlySet<string> = new Set(['completion', 'kubeconfig', 'logs'])
+
 async function runSubcommand(shell: Shell, entry: SubcommandEntry, args: readonly string[]): Promise<number> {
   let chosen: Run | undefined
   const command = await commandOf(entry, shell.stdout, (run) => {
@@ -88,7 +92,11 @@ async function runSubcommand(shell: Shell, entry: SubcommandEntry, args: readonl
     command.outputHelp()
     return exitCodes.usage
   }
-  return await chosen(shell)
+  return await chosen({
+    ...shell,
+    stdout: printsData.has(entry.name) ? shell.stdout : adaptAdvice(shell.stdout, shell.program),
+    stderr: adaptAdvice(shell.stderr, shell.program),
+  })
 }
 
 /** Commander stops at the first error, and would report a misspelt required flag as missing. */
@@ -126,7 +134,7 @@ function report(shell: Shell, error: unknown): number {
   // The error's code names only the failed work, such as E_BACKUP, so a full disk gets a field of its own.
   const cause = isDiskFull(error) && { isDiskFull: true }
   if (isJson) shell.stdout.write(`${JSON.stringify({ ...errorObject(shown), ...cause })}\n`)
-  else shell.stderr.write(formatError(shown))
+  else shell.stderr.write(adaptAdviceText(formatError(shown), shell.program))
   const copy = shell.env['SKEDIA_ERROR_COPY']
   try {
     if (copy)
@@ -168,13 +176,13 @@ function isTimeout(error: unknown): boolean {
   return ['E_DEADLINE_EXCEEDED', 'ETIMEDOUT', 'timeout'].includes(codeOf(error) ?? '')
 }
 
-function overview(): string {
+function overview(program: string): string {
   const groups = ['Cluster', 'Fault injection', 'Test your code', 'Inspect', 'Operate'] as const
   return `skedia ${version}: a highly available, Kubernetes-compatible control plane
 
 Usage: skedia <command> [flags]      skedia <command> --help      skedia --version
 
-Get started: skedia up --detach · skedia status · skedia kill leader · skedia down
+Get started: ${adaptAdviceText('skedia up --detach · skedia status · skedia kill leader · skedia down', program)}
 
 ${groups.map(sectionOf).join('\n')}
 To run a store member, an apiserver or another component by itself: skedia help components

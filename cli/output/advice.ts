@@ -1,0 +1,33 @@
+/**
+ * Advice is written as `skedia status`, wherever it arises: in the CLI, the supervisor or a kubelet. `main`
+ * passes the output of commands through `adaptAdvice`, so that each names a program that the user can run.
+ */
+import type { Output } from '../../cluster/host/shell.ts'
+import { catalog } from '../catalog.ts'
+
+/** `skedia join` is for another machine, and no advice starts a single component. */
+const commandNames = catalog
+  .filter(({ name, group }) => name !== 'join' && group !== 'Single components')
+  .map(({ name }) => name)
+
+/** After these words, `skedia` is already adapted, names a cluster, or begins an error about a command. */
+const precedingWords = ['npx', 'exec', 'yarn', '--name', 'cluster', '✗']
+
+/** A command that is followed by "is" or a colon is the subject of a sentence. */
+const advicePattern = new RegExp(
+  `(?<=^|[\\s"'\`(])(?<!(?:${precedingWords.join('|')}) )skedia(?= (?:${commandNames.join('|')})(?![\\w:-]| is ))`,
+  'g',
+)
+
+/** Puts `program` in place of `skedia` in each command that the text suggests. */
+export function adaptAdviceText(text: string, program: string): string {
+  return text.replace(advicePattern, () => program)
+}
+
+/** JSON is for programs, and stays as it is. */
+export function adaptAdvice(output: Output, program: string): Output {
+  return {
+    ...output,
+    write: (text) => output.write(/^[[{]/.test(text) ? text : adaptAdviceText(text, program)),
+  }
+}
