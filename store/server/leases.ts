@@ -1,6 +1,8 @@
 /**
  * Lease operations, available on any member. Renewals go through the log, so they are ordered with
- * revocations and can never succeed after a lease has ended. Source: etcd v3rpc/lease.go, lease/lessor.go.
+ * revocations and can never succeed after a lease has ended. If the log stalls, `stalled-renewals.ts`
+ * responds.
+ * Source: etcd v3rpc/lease.go, lease/lessor.go.
  */
 import { type Clock, type Timer } from '../../lib/platform/clock.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
@@ -13,6 +15,7 @@ import { fromKeyText } from '../mvcc/key.ts'
 import { isLeaseId } from '../parse.ts'
 import { type Responder, mapResponse } from './responder.ts'
 import type { Replica } from './replica.ts'
+import type { LeaseRenewed, StalledRenewals } from './stalled-renewals.ts'
 
 /** etcd's `MaxLeaseTTL`. */
 const ttlSecondsMax = 9_000_000_000
@@ -23,6 +26,8 @@ export const distantExpiryMs = 600_000
 const distantClockEveryMs = 5_000
 /** How soon an expiry that is overdue is looked at again. */
 const overdueRetryMs = 250
+/** A renewal counts as stalled after a tenth of the TTL, or after this time. */
+const commitWaitMsMax = 1_000
 const expiriesPerEntryMax = tunable('lease expiries per entry', 500, [1])
 
 export interface LeaseGranted {
@@ -47,6 +52,7 @@ export interface LeaseOptions {
   readonly random: Random
   /** Shorter TTLs are raised to this value, because a lease must outlive an election. */
   readonly ttlSecondsMin: number
+  readonly stalledRenewals: StalledRenewals
 }
 
 export class LeaseOperations {
@@ -107,22 +113,40 @@ export class LeaseOperations {
     )
   }
 
-  /** Responds with a `ttlSeconds` of 0 if the lease does not exist. */
-  keepAlive(
-    id: string,
-    respond: Responder<{ readonly ttlSeconds: number; readonly revision: number }>,
-  ): void {
+  /**
+   * Responds with the time that the lease will last at least. While the log stalls, that is less than its
+   * TTL.
+   */
+  keepAlive(id: string, respond: Responder<LeaseRenewed>): void {
+    const { machine } = this.#replica
     if (!isLeaseId(id)) {
-      respond({ ttlSeconds: 0, revision: this.#replica.machine.state.mvcc.revision })
+      respond({ ttlSeconds: 0, revision: machine.state.mvcc.revision })
       return
     }
+    let isAnswered = false
+    const answer: Responder<LeaseRenewed> = (result) => {
+      if (isAnswered) return
+      isAnswered = true
+      timer.cancel()
+      respond(result)
+    }
+    const renewStalled = (failure?: StoreError): void =>
+      this.#options.stalledRenewals.renew(id, (renewed) => {
+        const result = renewed ?? failure
+        if (result !== undefined) answer(result)
+      })
+    const ttlMs = machine.state.leases.get(id)?.ttlMs ?? Infinity
+    const timer = this.#options.clock.setTimer(Math.min(ttlMs / 10, commitWaitMsMax), () => renewStalled())
     this.#replica.propose({ kind: 'lease-keep-alive', id }, (result) => {
       if (!(result instanceof Error)) {
-        respond({ ttlSeconds: (result.lease?.ttlMs ?? 0) / 1000, revision: result.revision })
+        answer({ ttlSeconds: (result.lease?.ttlMs ?? 0) / 1000, revision: result.revision })
       } else if (result.code === 'lease-not-found') {
-        respond({ ttlSeconds: 0, revision: this.#replica.machine.state.mvcc.revision })
+        answer({ ttlSeconds: 0, revision: machine.state.mvcc.revision })
+      } else if (result instanceof StoreError && this.#replica.isOvertaken && !isAnswered) {
+        // A follower whose disk stalls gives its proposals up at once. A timer leaves Raft's callback first.
+        this.#options.clock.setTimer(0, () => renewStalled(result))
       } else {
-        respond(result)
+        answer(result)
       }
     })
   }
@@ -165,6 +189,7 @@ export class LeaseOperations {
   /** Call after applying entries. Sets the timer for `onDue`. */
   applied(): void {
     const { machine, leaseClock, isClosed } = this.#replica
+    this.#options.stalledRenewals.applied()
     const { size, noneBeforeMs: dueMs } = machine.state.leases
     if (size === 0 || !leaseClock.isRunning || isClosed) return this.close()
     if (this.#expiryTimer?.dueMs === dueMs) return

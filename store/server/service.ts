@@ -28,6 +28,7 @@ import { createChangeMetrics } from './metrics.ts'
 import { PeerRequests } from './peer-requests.ts'
 import { Replica } from './replica.ts'
 import { Space } from './space.ts'
+import { StalledRenewals } from './stalled-renewals.ts'
 import { Watches } from './watches.ts'
 
 export interface StoreService {
@@ -93,6 +94,7 @@ export function createService(
       clock: exactClock(clock),
       random,
       ttlSecondsMin: limits.leaseTtlSecondsMin,
+      stalledRenewals: new StalledRenewals(replica, peerRequests),
     }),
     compaction: new CompactionOperations(platform, replica, config.autoCompaction),
     auth: new AuthOperations(platform, {

@@ -1,6 +1,6 @@
 /**
- * Renews a lease through different members. An acknowledged renewal must restore the full TTL, even across a
- * leader change.
+ * Renews a lease through different members. The lease must last for the TTL in each acknowledged renewal,
+ * even across a leader change.
  */
 import { GrpcError } from '../../../../lib/platform/grpc.ts'
 import { pick } from '../../../../lib/platform/random.ts'
@@ -32,19 +32,20 @@ export async function keepLease(
   let lease: { readonly id: string; safeUntilMs: number } | undefined
   for (;;) {
     await simulation.sleep(lease ? random.int(1800) : 200)
-    const safeUntilMs = world.nowMs + (ttlSeconds * 1000) / clockRateMax - roundingMs
+    const callMs = world.nowMs
+    const endOf = (seconds: number): number => callMs + (seconds * 1000) / clockRateMax - roundingMs
     try {
       if (!lease) {
         const { id } = LeaseGrantResponse.decode(
           await call('LeaseGrant', LeaseGrantRequest.encode({ ttl: ttlSeconds })),
         )
-        lease = { id, safeUntilMs }
+        lease = { id, safeUntilMs: endOf(ttlSeconds) }
         continue
       }
       const { ttl } = LeaseKeepAliveResponse.decode(
         await call('LeaseKeepAlive', LeaseIdRequest.encode(lease)),
       )
-      if (ttl > 0) lease.safeUntilMs = safeUntilMs
+      if (ttl > 0) lease.safeUntilMs = Math.max(lease.safeUntilMs, endOf(ttl))
       else if (world.nowMs >= lease.safeUntilMs) lease = undefined
       else
         simulation.violate(
