@@ -6,6 +6,7 @@ import { partPath } from '../../lib/api/apiextensions/definition-validation.ts'
 import { asSchema } from '../../lib/api/apiextensions/json-schema.ts'
 import { schemaProblems } from '../../lib/api/apiextensions/schema-validation.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
+import { untolerated } from '../../lib/api/leniency.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import type { FieldError } from '../../lib/api/meta/field-error.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
@@ -25,12 +26,12 @@ type HookParts = Pick<RegistryParts, 'clock' | 'features'>
 
 export function definitionHook(parts: HookParts): ResourceHook {
   return {
-    beforeCreate: async (_scope, object) => {
-      await checkSchemas(parts, object, undefined)
+    beforeCreate: async (scope, object) => {
+      await checkSchemas(parts, scope.warnings, object, undefined)
       return unprepared(object)
     },
     beforeUpdate: async (scope, next, previous) => {
-      if (scope.subresource === '') await checkSchemas(parts, next, previous)
+      if (scope.subresource === '') await checkSchemas(parts, scope.warnings, next, previous)
       return unprepared(next)
     },
     shapeDeletion: (object, nowMs) => markForCleanup(object, formatTime(nowMs)),
@@ -40,6 +41,7 @@ export function definitionHook(parts: HookParts): ResourceHook {
 /** Skips unchanged schemas. @throws ApiError 422 */
 async function checkSchemas(
   parts: HookParts,
+  warnings: string[],
   next: Named<KubeObject>,
   previous: KubeObject | undefined,
 ): Promise<void> {
@@ -51,7 +53,7 @@ async function checkSchemas(
     if (old !== undefined && deepEqual(old.schema, version.schema)) continue
     const path = `${partPath(spec, index, 'schema')}.openAPIV3Schema`
     if (problems.some(({ field }) => field.startsWith(path))) continue
-    problems.push(...(await problemsOf(parts, version, path)))
+    problems.push(...untolerated(parts.features, warnings, await problemsOf(parts, version, path)))
   }
   if (problems.length > 0)
     throw invalid(

@@ -1,9 +1,10 @@
 /** Records what Kubernetes does, or searches for differences from it. See `README.md`. */
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { isKubernetesVersion, type KubernetesVersion, latestVersion } from '../../lib/api/features.ts'
 import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { acceptedCalls } from './cel/calls.ts'
+import { celDifferences, readRecording, recordExpressions } from './cel/search.ts'
 import { generateScenarios } from './cluster/generator.ts'
 import { findDifferences, formatFinding, record, shrink } from './cluster/search.ts'
 import { readScenarios, topics, transcriptPath } from './cluster/topics.ts'
@@ -33,6 +34,7 @@ const commands = new Map([
   ['record node', () => recordNode(positionals.slice(2))],
   ['record api', () => recordResponses(version, positionals.slice(2))],
   ['record cel', () => recordCalls(version)],
+  ['search cel', () => searchExpressions(positionals[2])],
   ['search cluster', searchScenarios],
   ['search node', searchPods],
   ['search api', () => searchSequences(version)],
@@ -54,6 +56,21 @@ async function recordScenarios(wanted: readonly string[]): Promise<void> {
 async function recordCalls(version: KubernetesVersion): Promise<void> {
   await using server = await startUpstream(version)
   writeFileSync(`test/upstream/cel/${version}.tsv`, `${(await acceptedCalls(server.send)).join('\n')}\n`)
+}
+
+/** Compares with the recording in the file, and makes that first if there is none. */
+async function searchExpressions(file: string | undefined): Promise<void> {
+  if (file === undefined) throw new Error('name a file for the responses of kube-apiserver')
+  if (!existsSync(file)) await recordExpressions(file, seed, count)
+  const batches = readRecording(file)
+  const all = celDifferences(batches)
+  const differences = all.filter(({ upstreamDefect }) => upstreamDefect === undefined)
+  console.error(`deliberate, in ${all.length - differences.length}: Skedia lacks a defect of Kubernetes`)
+  for (const difference of differences) console.log(JSON.stringify(difference))
+  console.error(
+    `${differences.length} of ${batches.flatMap(({ measurements }) => measurements).length} expressions differ otherwise`,
+  )
+  process.exitCode = differences.length === 0 ? 0 : 1
 }
 
 async function searchScenarios(): Promise<void> {

@@ -64,6 +64,9 @@ export async function startSkedia(features: Features, ...disabledPlugins: string
   }
 }
 
+const etcdPort = 11_010
+export const upstreamEtcdUrl = `http://127.0.0.1:${etcdPort}`
+
 /** @throws if etcd or kube-apiserver is missing */
 export async function startUpstream(version: KubernetesVersion): Promise<Server> {
   const binary = findKubeApiserver()
@@ -84,7 +87,7 @@ export async function startUpstream(version: KubernetesVersion): Promise<Server>
     binary,
     dir,
     ports: [11_020],
-    etcdPort: 11_010,
+    etcdPort,
     members: 1,
     flags,
   })

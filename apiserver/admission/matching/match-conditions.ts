@@ -6,7 +6,7 @@
  */
 import { requestType } from '../../../lib/api/admissionregistration/expressions.ts'
 import { CelError, CostError } from '../../../lib/api/cel/errors.ts'
-import { CostMeter } from '../../../lib/api/cel/evaluator.ts'
+import { CostMeter } from '../../../lib/api/cel/runtime-cost.ts'
 import type { Variables } from '../../../lib/api/cel/evaluator.ts'
 import { authorizerValue } from '../../../lib/api/cel/library/authorizer.ts'
 import { costPerObjectMax } from '../../../lib/api/cel/program.ts'

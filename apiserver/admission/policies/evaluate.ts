@@ -11,8 +11,9 @@ import type {
   ValidationProgram,
 } from '../../../lib/api/admissionregistration/policy-program.ts'
 import { CelError, CostError } from '../../../lib/api/cel/errors.ts'
-import { CostMeter, type Variables } from '../../../lib/api/cel/evaluator.ts'
+import type { Variables } from '../../../lib/api/cel/evaluator.ts'
 import { costPerCallMax, costPerObjectMax, type Program } from '../../../lib/api/cel/program.ts'
+import { CostMeter } from '../../../lib/api/cel/runtime-cost.ts'
 import { CelMap, type CelValue, toJson } from '../../../lib/api/cel/values.ts'
 import type { CostListener } from '../../../lib/api/kind.ts'
 

@@ -101,7 +101,9 @@ export function expressionProblems(
   if (expression.trim() === '') return [required(field)]
   try {
     const problem = check()?.portabilityProblem(features)
-    return problem === undefined ? [] : [invalidValue(field, expression, problem)]
+    return problem === undefined
+      ? []
+      : [{ ...invalidValue(field, expression, problem.message), isTolerable: problem.isTolerable }]
   } catch (error) {
     if (!(error instanceof CompileError)) throw error
     return [invalidValue(field, expression, `compilation failed: ${error.message}`)]

@@ -7,7 +7,7 @@
  * pkg/admission/plugin/policy/validating/plugin.go (compilePolicy).
  */
 import { compile, type Program } from '../cel/program.ts'
-import { bool, type CelType, dyn, nullType, type ObjectField, string } from '../cel/types.ts'
+import { bool, type CelType, dyn, listOf, mapOf, nullType, type ObjectField, string } from '../cel/types.ts'
 import type { ValidatingAdmissionPolicySpec, Validation, Variable } from '../types.ts'
 import { compileCondition, namespaceType, requestVariableTypes } from './expressions.ts'
 
@@ -76,10 +76,17 @@ export function variableScope(base: VariableTypes): VariableScope {
         program = compile(expression, { variables: types })
         return program
       } finally {
-        fields.set(name, { name, type: program?.type ?? dyn })
+        fields.set(name, { name, type: declaredType(program?.type ?? dyn) })
       }
     },
   }
+}
+
+/** Kubernetes keeps a variable's type only as far as it consists of scalars, lists and maps. */
+function declaredType(type: CelType): CelType {
+  if (type.kind === 'list') return listOf(declaredType(type.element))
+  if (type.kind === 'map') return mapOf(declaredType(type.key), declaredType(type.value))
+  return ['object', 'opaque', 'optional', 'parameter', 'type'].includes(type.kind) ? dyn : type
 }
 
 /** Compiles a messageExpression, which has no access to `authorizer`. @throws CompileError */

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { defaultFeatures } from '../features.ts'
-import { schemaExtent } from '../cel/schema-extent.ts'
+import { schemaLimits } from '../cel/schema-extent.ts'
 import type { Problems } from '../meta/field-checks.ts'
 import type { Schema } from './json-schema.ts'
 import { compiledRules } from './rules.ts'
@@ -82,7 +82,8 @@ function problemsOf(items: Schema, bounds: Schema): Problems {
 void t.test('rule cost estimates match upstream', async (t) => {
   const estimate = (rule: string) =>
     compiledRules({ ...self, 'x-kubernetes-validations': [{ rule }] }, false)[0]?.program?.estimateCost(
-      schemaExtent(self),
+      schemaLimits(self, false, { minor: 33, isLenient: false }),
+      { isLenient: false },
     )
   t.same(
     costs.map(([rule]) => [rule, estimate(rule)]),
@@ -101,4 +102,17 @@ void t.test('rule cost is multiplied by the maximum list size and summed over th
     field: 'schema',
     message: /cost total .* 1.008000x/,
   })
+})
+
+void t.test('a cost that only an unknown size or a list function causes is tolerable', async (t) => {
+  const ruled = (rule: string): Schema => ({
+    type: 'array',
+    items: { type: 'integer' },
+    'x-kubernetes-validations': [{ rule }],
+  })
+  const toleranceOf = (rule: string) => problemsOf(ruled(rule), { maxItems: 1 })[0]?.isTolerable
+  t.equal(toleranceOf('self.distinct() == self'), true)
+  t.equal(toleranceOf("('a' + string(self[0])).size() > 1"), true)
+  t.equal(toleranceOf('self.all(a, self.all(b, a == b))'), false)
+  t.equal(toleranceOf('self.all(a, a > 0)'), undefined)
 })

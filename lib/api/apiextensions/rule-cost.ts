@@ -4,7 +4,9 @@
  *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
-import { occurrencesMax, schemaExtent } from '../cel/schema-extent.ts'
+import { times } from '../cel/call-estimate.ts'
+import { occurrencesMax, schemaLimits } from '../cel/schema-extent.ts'
+import type { Features } from '../features.ts'
 import { collect, type Problems } from '../meta/field-checks.ts'
 import { forbiddenField } from '../meta/field-error.ts'
 import type { Schema, SchemaLocation } from './json-schema.ts'
@@ -15,28 +17,52 @@ const schemaCostMax = 100_000_000
 /** How many of the most expensive expressions to report when the total exceeds the limit. */
 const reportedMax = 4
 
-export interface ExpressionCost {
+interface ExpressionCost {
   readonly path: string
   readonly field: 'rule' | 'messageExpression'
   readonly cost: number
 }
 
-/** The worst-case costs of a schema's own expressions, excluding its descendants. */
-export function ruleCosts(schema: Schema, location: SchemaLocation): readonly ExpressionCost[] {
-  const extent = schemaExtent(schema)
-  const occurrences = Number.isFinite(location.occurrences) ? location.occurrences : occurrencesMax(schema)
-  return compiledRules(schema, location.level === 'root').flatMap(
-    ({ program, message }, index): readonly ExpressionCost[] => {
-      const path = `${location.path}.x-kubernetes-validations[${index}]`
-      return [
-        { path, field: 'rule', cost: (program?.estimateCost(extent) ?? 0) * occurrences },
-        { path, field: 'messageExpression', cost: message?.estimateCost(extent) ?? 0 },
-      ]
-    },
-  )
+/**
+ * Checks the rules of the given parts of a schema. A cost is tolerable if it exceeds the limit only in
+ * Kubernetes' estimate, and not in the lenient one.
+ */
+export function costProblems(
+  parts: readonly (readonly [Schema, SchemaLocation])[],
+  rootPath: string,
+  { minor }: Features,
+): Problems {
+  const problemsIf = (isLenient: boolean): Problems =>
+    excesses(
+      parts.flatMap(([schema, location]) => ruleCosts(schema, location, { minor, isLenient })),
+      rootPath,
+    )
+  const problems = problemsIf(false)
+  const isTolerable = problems.length > 0 && problemsIf(true).length === 0
+  return problems.map((problem) => ({ ...problem, isTolerable }))
 }
 
-export function costProblems(costs: readonly ExpressionCost[], rootPath: string): Problems {
+/** The worst-case costs of a schema's own expressions, excluding its descendants. */
+function ruleCosts(
+  schema: Schema,
+  location: SchemaLocation,
+  settings: Pick<Features, 'minor' | 'isLenient'>,
+): readonly ExpressionCost[] {
+  const isRoot = location.level === 'root'
+  const limits = schemaLimits(schema, isRoot, settings)
+  const occurrences = Number.isFinite(location.occurrences)
+    ? location.occurrences
+    : occurrencesMax(schema, settings)
+  return compiledRules(schema, isRoot).flatMap(({ program, message }, index): readonly ExpressionCost[] => {
+    const path = `${location.path}.x-kubernetes-validations[${index}]`
+    return [
+      { path, field: 'rule', cost: times(program?.estimateCost(limits, settings) ?? 0, occurrences) },
+      { path, field: 'messageExpression', cost: message?.estimateCost(limits, settings) ?? 0 },
+    ]
+  })
+}
+
+function excesses(costs: readonly ExpressionCost[], rootPath: string): Problems {
   const single = costs
     .filter(({ cost }) => cost > expressionCostMax)
     .map(({ path, field, cost }) =>
@@ -46,7 +72,7 @@ export function costProblems(costs: readonly ExpressionCost[], rootPath: string)
   if (total <= schemaCostMax) return single
   const mostExpensive = costs
     .filter(({ cost }) => cost >= schemaCostMax / 100)
-    .sort((a, b) => b.cost - a.cost)
+    .sort((a, b) => (a.cost === b.cost ? 0 : b.cost - a.cost))
     .slice(0, reportedMax)
   return collect(
     single,

@@ -3,6 +3,7 @@
  *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
+import type { PortabilityProblem, Program } from '../cel/program.ts'
 import type { Features } from '../features.ts'
 import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
 import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
@@ -55,6 +56,16 @@ function textProblems(rule: ValidationRule, schema: Schema, path: string): Probl
   return problems
 }
 
+function expressionProblem(
+  compileError: string | undefined,
+  program: Program | undefined,
+  features: Features,
+): PortabilityProblem | undefined {
+  return compileError === undefined
+    ? program?.portabilityProblem(features)
+    : { message: compileError, isTolerable: false }
+}
+
 function compilerProblems(
   compiled: CompiledRule,
   { uncorrelatable }: SchemaLocation,
@@ -62,13 +73,18 @@ function compilerProblems(
   features: Features,
 ): Problems {
   const { rule, usesOldSelf } = compiled
-  const problem = compiled.problem ?? compiled.program?.portabilityProblem(features)
-  const messageProblem = compiled.messageProblem ?? compiled.message?.portabilityProblem(features)
+  const problem = expressionProblem(compiled.problem, compiled.program, features)
+  const messageProblem = expressionProblem(compiled.messageProblem, compiled.message, features)
   const text = `oldSelf cannot be used on the uncorrelatable portion of the schema within ${uncorrelatable}`
   return collect(
-    problem !== undefined && invalidValue(`${path}.rule`, rule, problem),
-    messageProblem !== undefined &&
-      invalidValue(`${path}.messageExpression`, rule, `messageExpression ${messageProblem}`),
+    problem !== undefined && {
+      ...invalidValue(`${path}.rule`, rule, problem.message),
+      isTolerable: problem.isTolerable,
+    },
+    messageProblem !== undefined && {
+      ...invalidValue(`${path}.messageExpression`, rule, `messageExpression ${messageProblem.message}`),
+      isTolerable: messageProblem.isTolerable,
+    },
     usesOldSelf && uncorrelatable !== undefined && invalidValue(`${path}.rule`, rule.rule, text),
     !usesOldSelf &&
       rule.optionalOldSelf !== undefined &&

@@ -9,7 +9,7 @@
  * Source: apiextensions-apiserver pkg/apiserver/schema/cel/validation.go.
  */
 import { CelError, CompileError, CostError, NoSuchOverload } from '../cel/errors.ts'
-import { CostMeter } from '../cel/evaluator.ts'
+import { CostMeter } from '../cel/runtime-cost.ts'
 import { compile, costPerCallMax, costPerObjectMax, type Program } from '../cel/program.ts'
 import { schemaType } from '../cel/schema-type.ts'
 import { bool, type CelType, optionalOf, string } from '../cel/types.ts'

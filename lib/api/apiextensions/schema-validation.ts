@@ -30,7 +30,7 @@ import {
 import { listTypeProblems } from './list-type-validation.ts'
 import { listProblems } from './list-validation.ts'
 import { pruneAndDefault } from './prune-and-default.ts'
-import { costProblems, type ExpressionCost, ruleCosts } from './rule-cost.ts'
+import { costProblems } from './rule-cost.ts'
 import { ruleDefinitionProblems } from './rule-validation.ts'
 import { valueProblems } from './value-validation.ts'
 
@@ -79,16 +79,18 @@ export function* schemaProblems(
     if ((part['x-kubernetes-validations'] ?? []).length > 0) ruled.push(next)
     pending.push(...partsBelow(part, location).reverse())
   }
-  const costs: ExpressionCost[] = []
+  const compiled: (readonly [Schema, SchemaLocation])[] = []
   for (const [part, location] of ruled) {
     yield
-    const isBroken = problems.some(({ field }) => field.startsWith(location.path))
+    const isBroken = problems.some(
+      ({ field, isTolerable }) => !isTolerable && field.startsWith(location.path),
+    )
     const ofRules = ruleDefinitionProblems(part, location, isBroken, features)
     problems.push(...ofRules)
-    if (!isBroken && ofRules.length === 0) costs.push(...ruleCosts(part, location))
+    if (!isBroken && ofRules.every(({ isTolerable }) => isTolerable)) compiled.push([part, location])
   }
-  problems.push(...costProblems(costs, path), ...incompleteness(schema, schema, path, path))
-  if (problems.length === 0) problems.push(...defaultProblems(schema, path))
+  problems.push(...costProblems(compiled, path, features), ...incompleteness(schema, schema, path, path))
+  if (problems.every(({ isTolerable }) => isTolerable)) problems.push(...defaultProblems(schema, path))
   return problems
 }
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { checkDamagedInput } from '../../platform/testing/damage.ts'
 import { CelError, CompileError, CostError } from './errors.ts'
-import { CostMeter } from './evaluator.ts'
+import { CostMeter } from './runtime-cost.ts'
 import { displayValue } from './operations.ts'
 import { compile } from './program.ts'
 import { schemaType } from './schema-type.ts'

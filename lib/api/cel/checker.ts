@@ -2,14 +2,17 @@
  * The CEL type checker. It infers types and reports unknown names, unknown fields and calls with no matching
  * overload. Values of type `dyn` are checked at runtime.
  *
+ * An exact check is Kubernetes'. The other kind also accepts what earlier releases of Skedia did, such as
+ * `[object.a, object.b + 'c']`, so that stored expressions keep working.
+ *
  * After an error, checking continues with `dyn` to avoid cascading errors.
  *
  * Source: cel-go checker/checker.go and checker/errors.go.
  */
-import { CompileError } from './errors.ts'
 import type { Issue } from './errors.ts'
 import type { Expression, Item, LiteralValue, Loop } from './expression.ts'
 import type { FunctionTable, Overload } from './function-table.ts'
+import { withoutPathNames } from './schema-type.ts'
 import * as types from './types.ts'
 import type { Bindings, CelType, ObjectType } from './types.ts'
 import { Uint } from './values.ts'
@@ -47,26 +50,67 @@ const isNumeric = (type: CelType): boolean => ['int', 'uint', 'double'].includes
 const isOrdered = (type: CelType): boolean =>
   isNumeric(type) || ['bool', 'string', 'bytes', 'timestamp', 'duration'].includes(type.kind)
 
-function arithmeticType(operator: string, left: CelType, right: CelType): CelType | undefined {
-  if (left.kind === 'dyn' || right.kind === 'dyn')
-    return isNumeric(left) ? left : isNumeric(right) ? right : dyn
-  const isTime = (type: CelType): boolean => type.kind === 'timestamp' || type.kind === 'duration'
-  if (isTime(left) && isTime(right)) {
-    if (operator === '+') {
-      if (left.kind === 'timestamp' && right.kind === 'timestamp') return undefined
-      return left.kind === right.kind ? types.duration : types.timestamp
-    }
-    if (operator !== '-' || (left.kind === 'duration' && right.kind === 'timestamp')) return undefined
-    return left.kind === right.kind ? types.duration : types.timestamp
-  }
-  if (isNumeric(left)) {
-    return left.kind === right.kind && (operator !== '%' || left.kind !== 'double') ? left : undefined
-  }
-  if (operator !== '+' || !['string', 'bytes', 'list'].includes(left.kind)) return undefined
-  return left.kind === right.kind ? types.unify(left, right) : undefined
+type CallSignature = Pick<Overload, 'parameters' | 'result'>
+
+/** Each signature lists the types of the two operands, and then that of the result. */
+function signaturesOf(...texts: readonly string[]): readonly CallSignature[] {
+  return texts
+    .map(types.parseTypes)
+    .map((all) => ({ parameters: all.slice(0, 2), result: all[2] ?? all[0] ?? dyn }))
 }
 
-function binaryType(operator: string, left: CelType, right: CelType): CelType | undefined {
+const integerOperands = ['int, int', 'uint, uint']
+const numberOperands = [...integerOperands, 'double, double']
+const timeOperands = ['duration, duration', 'timestamp, duration']
+const arithmetic: Readonly<Record<string, readonly CallSignature[]>> = {
+  '+': signaturesOf(
+    ...numberOperands,
+    ...timeOperands,
+    'duration, timestamp, timestamp',
+    'string, string',
+    'bytes, bytes',
+    'list(A), list(A)',
+  ),
+  '-': signaturesOf(...numberOperands, ...timeOperands, 'timestamp, timestamp, duration'),
+  '*': signaturesOf(...numberOperands),
+  '/': signaturesOf(...numberOperands),
+  '%': signaturesOf(...integerOperands),
+}
+
+/**
+ * Returns the signatures that accept the arguments, and their result type, which is `dyn` if they disagree.
+ */
+function resolve<T extends CallSignature>(
+  signatures: readonly T[],
+  args: readonly CelType[],
+): { readonly fitting: readonly T[]; readonly result: CelType | undefined } {
+  const fitting: T[] = []
+  let result: CelType | undefined
+  for (const signature of signatures) {
+    const bindings: Bindings = new Map()
+    const fits =
+      signature.parameters.length === args.length &&
+      signature.parameters.every((wanted, index) => types.isAssignable(wanted, args[index] ?? dyn, bindings))
+    if (!fits) continue
+    fitting.push(signature)
+    const own = types.substitute(signature.result, bindings)
+    result = result === undefined || types.typeName(result) === types.typeName(own) ? own : dyn
+  }
+  return { fitting, result }
+}
+
+function arithmeticType(
+  operator: string,
+  left: CelType,
+  right: CelType,
+  isExact: boolean,
+): CelType | undefined {
+  if (isExact || (left.kind !== 'dyn' && right.kind !== 'dyn'))
+    return resolve(arithmetic[operator] ?? [], [left, right]).result
+  return isNumeric(left) ? left : isNumeric(right) ? right : dyn
+}
+
+function binaryType(operator: string, left: CelType, right: CelType, isExact: boolean): CelType | undefined {
   switch (operator) {
     case '==':
     case '!=':
@@ -84,7 +128,7 @@ function binaryType(operator: string, left: CelType, right: CelType): CelType | 
       if (isNumeric(left) && isNumeric(right)) return bool
       return isOrdered(left) && left.kind === right.kind ? bool : undefined
     default:
-      return arithmeticType(operator, left, right)
+      return arithmeticType(operator, left, right, isExact)
   }
 }
 
@@ -95,13 +139,18 @@ function sameOrNone(left: CelType, right: CelType): CelType | undefined {
 class Checker {
   readonly issues: Issue[] = []
   readonly inferred = new Map<Expression, CelType>()
+  readonly overloads = new Map<Expression, readonly Overload[]>()
   readonly #functions: FunctionTable
   readonly #messageType: MessageTypes
+  readonly #isExact: boolean
   #depth = 0
+  /** How many calls of `format` enclose the current expression. */
+  #formatDepth = 0
 
-  constructor(functions: FunctionTable, messageType: MessageTypes) {
+  constructor({ functions, messageType, isExact }: CheckRequest) {
     this.#functions = functions
     this.#messageType = messageType
+    this.#isExact = isExact
   }
 
   #fail(expression: Expression, message: string): CelType {
@@ -117,7 +166,8 @@ class Checker {
   check(expression: Expression, scope: Scope): CelType {
     if (this.#depth === depthMax) return this.#fail(expression, 'max recursion depth exceeded')
     this.#depth += 1
-    const type = this.#infer(expression, scope)
+    const inferred = this.#infer(expression, scope)
+    const type = this.#isExact ? inferred : withoutPathNames(inferred)
     this.#depth -= 1
     this.inferred.set(expression, type)
     return type
@@ -135,7 +185,7 @@ class Checker {
       case 'select': {
         const operand = this.check(expression.operand, scope)
         const type = this.#field(expression, operand, expression.field)
-        return expression.isOptional || operand.kind === 'optional' ? asOptional(type) : type
+        return expression.isOptional || operand.kind === 'optional' ? this.#asOptional(type) : type
       }
       case 'has':
         this.#field(expression, this.check(expression.operand, scope), expression.field)
@@ -143,14 +193,14 @@ class Checker {
       case 'index': {
         const operand = this.check(expression.operand, scope)
         const type = this.#index(expression, operand, this.check(expression.index, scope))
-        return expression.isOptional || operand.kind === 'optional' ? asOptional(type) : type
+        return expression.isOptional || operand.kind === 'optional' ? this.#asOptional(type) : type
       }
       case 'unary':
         return this.#unary(expression, expression.operator, this.check(expression.operand, scope))
       case 'binary': {
         const left = this.check(expression.left, scope)
         const right = this.check(expression.right, scope)
-        const type = binaryType(expression.operator, closed(left), closed(right))
+        const type = binaryType(expression.operator, closed(left), closed(right), this.#isExact)
         const name = expression.operator === 'in' ? '@in' : `_${expression.operator}_`
         return type ?? this.#noOverload(expression, name, [left, right])
       }
@@ -176,10 +226,10 @@ class Checker {
         return this.#call(expression, this.#functions.overloads(expression.name, false), args)
       }
       case 'method': {
-        const isFormat = expression.name === 'format'
-        const args = [expression.receiver, ...expression.args].map((arg) =>
-          isFormat && arg.node === 'list' ? this.#mixedList(arg.items, scope) : this.check(arg, scope),
-        )
+        const formats = expression.name === 'format' ? 1 : 0
+        this.#formatDepth += formats
+        const args = [expression.receiver, ...expression.args].map((arg) => this.check(arg, scope))
+        this.#formatDepth -= formats
         return this.#call(expression, this.#functions.overloads(expression.name, true), args)
       }
       case 'list':
@@ -241,7 +291,8 @@ class Checker {
       case 'optional':
         return this.#index(expression, operand.value, index)
       case 'list':
-        if (isNumeric(index) || index.kind === 'dyn') return operand.element
+        if (index.kind === 'int' || types.isUntyped(index) || (isNumeric(index) && !this.#isExact))
+          return operand.element
         break
       case 'map':
         if (types.isAssignable(operand.key, index, new Map())) return operand.value
@@ -264,12 +315,6 @@ class Checker {
     const [test = dyn, left = dyn, right = dyn] = parts
     const common = types.isAssignable(bool, test, new Map()) ? types.unify(left, right) : undefined
     return common ?? this.#noOverload(expression, '_?_:_', parts)
-  }
-
-  /** The argument list of `format` may mix types: `'%s: %d'.format(['a', 1])`. */
-  #mixedList(items: readonly Item[], scope: Scope): CelType {
-    for (const item of items) this.#item(item, scope)
-    return types.listOf(dyn)
   }
 
   /** The type of a list item, map entry or field. Optional entries are unwrapped. */
@@ -304,12 +349,12 @@ class Checker {
     return type ?? dyn
   }
 
-  /** The type that all items of a literal share. */
+  /** The type that all items of a literal share. In a call of `format` they may differ: `['a', 1]`. */
   #common(items: readonly Item[], scope: Scope): CelType {
     let common: CelType | undefined
     for (const item of items) {
       const type = this.#item(item, scope)
-      const next = common === undefined ? type : types.unify(common, type)
+      const next = common === undefined ? type : this.#join(common, type)
       if (next === undefined) {
         const expected = types.typeName(common ?? dyn)
         const found = types.typeName(type)
@@ -320,24 +365,23 @@ class Checker {
     return common ?? { kind: 'parameter', name: '_' }
   }
 
+  #join(a: CelType, b: CelType): CelType | undefined {
+    if (this.#formatDepth > 0) return types.unify(a, b) ?? dyn
+    return this.#isExact && !types.isEquivalent(a, b) ? undefined : types.unify(a, b)
+  }
+
   #call(expression: Expression, overloads: readonly Overload[], args: readonly CelType[]): CelType {
     const name = expression.node === 'call' || expression.node === 'method' ? expression.name : ''
     if (overloads.length === 0) {
       return this.#fail(expression, `undeclared reference to '${name}' (in container '')`)
     }
-    const results: CelType[] = []
-    for (const { parameters, result } of overloads) {
-      const bindings: Bindings = new Map()
-      const fits =
-        parameters.length === args.length &&
-        parameters.every((wanted, index) => types.isAssignable(wanted, args[index] ?? dyn, bindings))
-      if (fits) results.push(types.substitute(result, bindings))
-    }
-    const [first] = results
-    if (first !== undefined) {
-      const isOne = results.every((result) => types.typeName(result) === types.typeName(first))
-      return isOne ? first : dyn
-    }
+    const { fitting, result } = resolve(
+      overloads.filter(({ isLegacy }) => !(isLegacy && this.#isExact)),
+      args,
+    )
+    // The types of an inexact check may be wrong, so every overload stays possible.
+    this.overloads.set(expression, this.#isExact ? fitting : [...fitting, ...overloads])
+    if (result !== undefined) return result
     if (expression.node !== 'method') return this.#noOverload(expression, name, args)
     const [receiver = dyn, ...rest] = args
     const list = rest.map(types.typeName).join(', ')
@@ -403,33 +447,31 @@ class Checker {
     if (types.isAssignable(bool, type, new Map())) return
     this.#fail(expression, `expected type 'bool' but found '${types.typeName(type)}'`)
   }
-}
 
-function asOptional(type: CelType): CelType {
-  return type.kind === 'optional' ? type : types.optionalOf(type)
+  #asOptional(type: CelType): CelType {
+    return type.kind === 'optional' && !this.#isExact ? type : types.optionalOf(type)
+  }
 }
 
 export interface CheckRequest {
-  readonly text: string
   readonly expression: Expression
   readonly scope: Scope
   readonly functions: FunctionTable
   readonly messageType: MessageTypes
+  readonly isExact: boolean
 }
 
-/**
- * Infers the types of an expression and all its subexpressions.
- * @throws CompileError listing all issues
- */
-export function checkExpression({
-  text,
-  expression,
-  scope,
-  functions,
-  messageType,
-}: CheckRequest): ReadonlyMap<Expression, CelType> {
-  const checker = new Checker(functions, messageType)
-  checker.check(expression, scope)
-  if (checker.issues.length > 0) throw new CompileError(text, checker.issues)
-  return checker.inferred
+export interface CheckedExpression {
+  /** The type of every subexpression. The operands of an expression come before it. */
+  readonly types: ReadonlyMap<Expression, CelType>
+  /** For each call, the overloads that fit the static types of its arguments. */
+  readonly overloads: ReadonlyMap<Expression, readonly Overload[]>
+  /** The expression is valid if there are none. */
+  readonly issues: readonly Issue[]
+}
+
+export function checkExpression(request: CheckRequest): CheckedExpression {
+  const checker = new Checker(request)
+  checker.check(request.expression, request.scope)
+  return { types: checker.inferred, overloads: checker.overloads, issues: checker.issues }
 }

@@ -10,8 +10,15 @@ import type { CelType } from './types.ts'
 import { CelList, CelMap, Opaque, Optional, TypeValue, Uint } from './values.ts'
 import type { CelValue } from './values.ts'
 
-/** Computes the cost of a call from its arguments and result. */
-export type CallCost = (args: readonly CelValue[], result: CelValue) => number
+/**
+ * Computes the cost of a call from its arguments, its result and the arguments' static types. It is first
+ * called without the result, and must not return more then. An argument that failed is null.
+ */
+export type CallCost = (
+  args: readonly CelValue[],
+  result: CelValue | undefined,
+  types: readonly CelType[],
+) => number
 
 export interface Overload {
   readonly name: string
@@ -20,8 +27,12 @@ export interface Overload {
   readonly parameters: readonly CelType[]
   readonly result: CelType
   readonly run: (...args: CelValue[]) => CelValue
-  /** Defaults to 1. */
+  /** What Kubernetes charges. Defaults to 1. */
   readonly cost?: CallCost
+  /** The real work, for a call that Kubernetes may charge far too little for. */
+  readonly work?: CallCost
+  /** Kubernetes lacks this overload, so only an expression that it would refuse can call it. */
+  readonly isLegacy?: boolean
 }
 
 interface Signature {
@@ -29,6 +40,8 @@ interface Signature {
   readonly result: string
   readonly run: Overload['run']
   readonly cost?: CallCost
+  readonly work?: CallCost
+  readonly isLegacy?: boolean
 }
 
 function overload(name: string, isMember: boolean, signature: Signature): Overload {
@@ -94,6 +107,10 @@ export class FunctionTable {
       const table = each.isMember ? this.#members : this.#globals
       table.set(each.name, [...(table.get(each.name) ?? []), each])
     }
+  }
+
+  all(): readonly Overload[] {
+    return [...this.#globals.values(), ...this.#members.values()].flat()
   }
 
   /** Returns an empty list for an unknown function. */

@@ -151,23 +151,81 @@ function order<T extends number | bigint | string | boolean>(a: T, b: T): number
   return a < b ? -1 : a > b ? 1 : 0
 }
 
+/** Orders by code points. JavaScript's `<` orders by UTF-16 units, and so puts emoji before U+E000. */
+function compareTexts(a: string, b: string): number {
+  let at = 0
+  while (at < a.length && a.charCodeAt(at) === b.charCodeAt(at)) at += 1
+  return order(a.codePointAt(at) ?? -1, b.codePointAt(at) ?? -1)
+}
+
 /**
- * Returns a negative, zero or positive number, or NaN if an operand is NaN.
+ * Returns a negative, zero or positive number.
  * @throws CelError if the values are not comparable
  */
 export function compare(a: CelValue, b: CelValue): number {
   const numbers = asComparable(a, b)
   if (numbers !== undefined) {
     const [left, right] = numbers
-    if (Number.isNaN(left) || Number.isNaN(right)) return Number.NaN
+    if (Number.isNaN(left) || Number.isNaN(right)) throw new CelError('NaN values cannot be ordered')
     return left < right ? -1 : left > right ? 1 : 0
   }
-  if (typeof a === 'string' && typeof b === 'string') return order(a, b)
+  if (typeof a === 'string' && typeof b === 'string') return compareTexts(a, b)
   if (typeof a === 'boolean' && typeof b === 'boolean') return order(a, b)
   if (a instanceof Timestamp && b instanceof Timestamp) return order(a.nanos, b.nanos)
   if (a instanceof Duration && b instanceof Duration) return order(a.nanos, b.nanos)
   if (a instanceof Uint8Array && b instanceof Uint8Array) return compareBytes(a, b)
   throw noSuchOverload()
+}
+
+/** Like `compare`, but returns 0 for values that have no order, as the functions on lists do. */
+export function compareLoosely(a: CelValue, b: CelValue): number {
+  try {
+    return compare(a, b)
+  } catch (error) {
+    if (error instanceof CelError) return 0
+    throw error
+  }
+}
+
+export function isOrderable(value: CelValue): boolean {
+  return (
+    typeof value !== 'object' || [Uint, Uint8Array, Timestamp, Duration].some((kind) => value instanceof kind)
+  )
+}
+
+/** Sorts items by their keys. @throws CelError unless all keys have one type with an order */
+export function sortedBy(items: readonly CelValue[], keys: readonly CelValue[]): readonly CelValue[] {
+  const [first] = keys
+  if (first === undefined) return items
+  if (!isOrderable(first)) throw new CelError('list elements must be comparable')
+  if (keys.some((key) => runtimeTypeName(key) !== runtimeTypeName(first)))
+    throw new CelError('list elements must have the same type')
+  const keyed = items.map((item, index) => ({ item, key: keys[index] ?? null }))
+  return keyed.sort((a, b) => compareLoosely(a.key, b.key)).map(({ item }) => item)
+}
+
+/** Any binary operator but `&&` and `||`. */
+export function applyOperator(operator: string, left: CelValue, right: CelValue): CelValue {
+  switch (operator) {
+    case '==':
+      if (left instanceof Opaque && right !== null && runtimeTypeName(right) !== left.type)
+        throw noSuchOverload()
+      return isEqual(left, right)
+    case '!=':
+      return !isEqual(left, right)
+    case 'in':
+      return isIn(left, right)
+    case '<':
+      return compare(left, right) < 0
+    case '<=':
+      return compare(left, right) <= 0
+    case '>':
+      return compare(left, right) > 0
+    case '>=':
+      return compare(left, right) >= 0
+    default:
+      return calculate(operator, left, right)
+  }
 }
 
 /** `value in container`. */
@@ -194,6 +252,7 @@ function integerArithmetic(operator: string, a: bigint, b: bigint): bigint {
       return a / b
     case '%':
       if (b === 0n) throw new CelError('modulus by zero')
+      if (a === intMin && b === -1n) throw new CelError('integer overflow')
       return a % b
     default:
       throw noSuchOverload()
@@ -216,9 +275,9 @@ function floatArithmetic(operator: string, a: number, b: number): number {
 }
 
 /** @throws CelError outside the years 1 to 9999 */
-export function checkedTimestamp(nanos: bigint): Timestamp {
+export function checkedTimestamp(nanos: bigint, offsetMinutes = 0): Timestamp {
   if (nanos < timestampMin || nanos > timestampMax) throw new CelError('timestamp overflow')
-  return new Timestamp(nanos)
+  return new Timestamp(nanos, offsetMinutes)
 }
 
 /** @throws CelError if the nanoseconds overflow int64 */
@@ -229,13 +288,16 @@ export function checkedDuration(nanos: bigint): Duration {
 
 function timeArithmetic(operator: string, a: CelValue, b: CelValue): CelValue {
   if (operator === '+') {
-    if (a instanceof Timestamp && b instanceof Duration) return checkedTimestamp(a.nanos + b.nanos)
-    if (a instanceof Duration && b instanceof Timestamp) return checkedTimestamp(a.nanos + b.nanos)
+    if (a instanceof Timestamp && b instanceof Duration)
+      return checkedTimestamp(a.nanos + b.nanos, a.offsetMinutes)
+    if (a instanceof Duration && b instanceof Timestamp)
+      return checkedTimestamp(a.nanos + b.nanos, b.offsetMinutes)
     if (a instanceof Duration && b instanceof Duration) return checkedDuration(a.nanos + b.nanos)
   }
   if (operator === '-') {
     if (a instanceof Timestamp && b instanceof Timestamp) return checkedDuration(a.nanos - b.nanos)
-    if (a instanceof Timestamp && b instanceof Duration) return checkedTimestamp(a.nanos - b.nanos)
+    if (a instanceof Timestamp && b instanceof Duration)
+      return checkedTimestamp(a.nanos - b.nanos, a.offsetMinutes)
     if (a instanceof Duration && b instanceof Duration) return checkedDuration(a.nanos - b.nanos)
   }
   throw noSuchOverload()

@@ -69,3 +69,20 @@ void t.test('a stored expression can call what a new one cannot', async (t) => {
   })
   t.equal(program.evaluate(new Map()), true)
 })
+
+const tolerated = [
+  'dyn(true)',
+  "[dyn(1), size('a')].size() == 2",
+  "'%f'.format([1]) == '1.000000'",
+  "'%s'.format(['a', 'b']) == 'a'",
+  'duration(5) > duration(0)',
+  "timestamp('2024-01-01T00:00:00z').getFullYear() == 2024",
+  '[true][0u]',
+]
+
+for (const expression of tolerated)
+  void t.test(`${expression} still works, but Kubernetes refuses it`, async (t) => {
+    t.equal(compile(expression, { variables: new Map() }).evaluate(new Map()), true)
+    for (const check of [places.rule, places.condition])
+      t.match(check(expression, resolveFeatures()), [{ isTolerable: true }])
+  })

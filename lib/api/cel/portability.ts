@@ -4,11 +4,15 @@
  *
  * Source: k8s.io/apiserver pkg/cel/environment/base.go; cel-go cel/validator.go, ext/lists.go.
  */
-import { isDefined } from '../../platform/narrowing.ts'
+import type { FoldedExpression } from './constants.ts'
 import { CelError, type Issue } from './errors.ts'
 import type { Expression } from './expression.ts'
-import { type CelType, dyn, typeName } from './types.ts'
+import { type CelType, dyn, isUntyped, typeName } from './types.ts'
+import { succeeds } from './library/arguments.ts'
+import { clauseTypes, parseTemplate } from './library/formatting.ts'
 import { compilePattern } from './library/regex.ts'
+import { runtimeTypeName } from './operations.ts'
+import { Uint } from './values.ts'
 import { lookupTable } from '../../platform/encoding/lookup-table.ts'
 
 type Types = ReadonlyMap<Expression, CelType>
@@ -49,26 +53,52 @@ const hasOverload = lookupTable<(first: CelType, count: number) => boolean>({
   '.sort': hasOrderedItems,
   string: ({ kind }) => kind !== 'type',
 })
-const conversions = new Set(['bool', 'bytes', 'double', 'duration', 'int', 'string', 'timestamp', 'uint'])
 const patternFunctions = new Set(['matches', 'find', 'findAll'])
 const inputs = new Set(['object', 'oldObject', 'params', 'self', 'oldSelf'])
 
-/** `types` holds the type of every subexpression. `evaluate` computes a constant subexpression. */
-export function portabilityIssues(
-  types: Types,
-  dialect: Dialect,
-  evaluate: (constant: Expression) => unknown,
+function issuesOf(
+  { types }: FoldedExpression,
+  problemOf: (part: Expression) => string | undefined,
 ): readonly Issue[] {
-  return [...types.keys()]
-    .map((part) => {
-      const message =
-        nameProblem(part, dialect) ??
-        overloadProblem(part, types) ??
-        callProblem(part, evaluate) ??
-        literalProblem(part, types)
-      return message === undefined ? undefined : { message, position: part.position }
-    })
-    .filter(isDefined)
+  const issues: Issue[] = []
+  for (const part of types.keys()) {
+    const message = problemOf(part)
+    if (message !== undefined) issues.push({ message, position: part.position })
+  }
+  return issues
+}
+
+/** What every cluster refuses in a new expression. */
+export function portabilityIssues(plan: FoldedExpression, dialect: Dialect): readonly Issue[] {
+  const formats = [...plan.types.keys()]
+    .filter((part) => part.node === 'method')
+    .filter(({ name }) => name === 'format')
+  const formatted = new Set(formats.flatMap(({ args }) => args.flatMap(printedParts)))
+  return issuesOf(
+    plan,
+    (part) =>
+      nameProblem(part, dialect) ??
+      overloadProblem(part, plan.types) ??
+      timeProblem(part, /^[^T]*$/) ??
+      (hasLiteralArgument(part) ? constantProblem(part, plan) : undefined) ??
+      (formatted.has(part) ? undefined : literalProblem(part, plan.types)),
+  )
+}
+
+/**
+ * The constants and templates that are sure to fail. A lenient cluster accepts most of them with a warning.
+ */
+export function constantIssues(plan: FoldedExpression): readonly Issue[] {
+  return issuesOf(
+    plan,
+    (part) =>
+      constantProblem(part, plan) ??
+      timeProblem(part, /z$/) ??
+      durationProblem(part) ??
+      templateProblem(part, plan.types) ??
+      typeVariableProblem(part, plan) ??
+      indexProblem(part, plan),
+  )
 }
 
 function nameProblem(part: Expression, { minor, extensions = [] }: Dialect): string | undefined {
@@ -97,23 +127,79 @@ function overloadProblem(part: Expression, types: Types): string | undefined {
   return `found no matching overload for '${part.name}' applied to '${applied}'`
 }
 
-function callProblem(call: Expression, evaluate: (constant: Expression) => unknown): string | undefined {
+/** Kubernetes refuses a date without a time, and lowercase letters. `legacy-calls.ts` accepts both. */
+function timeProblem(call: Expression, refused: RegExp): string | undefined {
+  const argument = call.node === 'call' && call.name === 'timestamp' ? call.args[0] : undefined
+  const isRefused =
+    argument?.node === 'literal' && typeof argument.value === 'string' && refused.test(argument.value)
+  return isRefused ? 'invalid timestamp argument' : undefined
+}
+
+/** cel-go takes every name whose value is a type for the name of a type. */
+function typeVariableProblem(part: Expression, { types, constants }: FoldedExpression): string | undefined {
+  const isVariable = part.node === 'name' && types.get(part)?.kind === 'type' && !constants.has(part)
+  return isVariable ? `reference to undefined type: ${part.name}` : undefined
+}
+
+/** A literal duration must be a string. */
+function durationProblem(call: Expression): string | undefined {
+  const argument = call.node === 'call' && call.name === 'duration' ? call.args[0] : undefined
+  return argument?.node === 'literal' && typeof argument.value !== 'string'
+    ? 'invalid duration argument'
+    : undefined
+}
+
+function indexProblem(part: Expression, { constants }: FoldedExpression): string | undefined {
+  const index = part.node === 'index' ? constants.get(part.index) : undefined
+  const isInvalid = typeof index === 'object' && !(index instanceof Uint)
+  return isInvalid ? `invalid qualifier type: ${runtimeTypeName(index)}` : undefined
+}
+
+function hasLiteralArgument(call: Expression): boolean {
+  if (call.node !== 'call' && call.node !== 'method') return false
+  return call.args[call.node === 'call' && call.name === 'matches' ? 1 : 0]?.node === 'literal'
+}
+
+function constantProblem(
+  call: Expression,
+  { constants, invalidConstants }: FoldedExpression,
+): string | undefined {
   if (call.node !== 'call' && call.node !== 'method') return undefined
-  const { name, args } = call
-  const pattern = args[call.node === 'call' ? 1 : 0]
-  const text = args[0]?.node === 'literal' ? args[0].value : undefined
-  // Kubernetes refuses a date without a time, which Skedia's evaluator accepts.
-  if (name === 'timestamp' && typeof text === 'string' && !text.includes('T'))
-    return 'invalid timestamp argument'
+  const argument = patternFunctions.has(call.name) ? call.args[call.node === 'call' ? 1 : 0] : undefined
+  const pattern = argument?.node === 'literal' ? argument.value : argument && constants.get(argument)
+  const isInvalid =
+    invalidConstants.has(call) || (typeof pattern === 'string' && !succeeds(() => compilePattern(pattern)))
+  return isInvalid ? `invalid ${call.name} argument` : undefined
+}
+
+/** A literal template must fit a literal list of arguments. */
+export function templateProblem(call: Expression, types: Types): string | undefined {
+  if (call.node !== 'method' || call.name !== 'format') return undefined
+  const template = call.receiver.node === 'literal' ? call.receiver.value : undefined
+  const [list] = call.args
+  if (typeof template !== 'string' || list?.node !== 'list') return undefined
   try {
-    if (conversions.has(name) && args[0]?.node === 'literal') evaluate(call)
-    if (patternFunctions.has(name) && pattern?.node === 'literal' && typeof pattern.value === 'string')
-      compilePattern(pattern.value)
-    return undefined
+    const clauses = parseTemplate(template).filter((part) => typeof part !== 'string')
+    for (const [index, { letter }] of clauses.entries()) {
+      const argument = list.items[index]?.value
+      if (argument === undefined) return `index ${index} out of range`
+      const [kinds = [], rule] = clauseTypes[letter] ?? []
+      const misfit = printedParts(argument)
+        .map((part) => types.get(part) ?? dyn)
+        .find((type) => !isUntyped(type) && !kinds.includes(type.kind))
+      if (misfit) return `error during formatting: ${rule}, was given ${typeName(misfit)}`
+    }
+    if (list.items.length === clauses.length) return undefined
+    return `too many arguments supplied to string.format (expected ${clauses.length}, got ${list.items.length})`
   } catch (error) {
-    if (error instanceof CelError) return `invalid ${name} argument`
+    if (error instanceof CelError) return error.message
     throw error
   }
+}
+
+function printedParts(part: Expression): readonly Expression[] {
+  if (part.node === 'list') return [part, ...part.items.flatMap(({ value }) => printedParts(value))]
+  return part.node === 'map' ? [part, ...part.entries.flatMap(({ value }) => printedParts(value))] : [part]
 }
 
 /** The items of a list or map literal must have one type, and `dyn` counts as a type of its own. */

@@ -6,15 +6,18 @@
  *
  * Source: k8s.io/apiserver pkg/cel/environment/base.go (libraries), pkg/apis/cel/config.go (limits).
  */
-import type { Extent } from './call-estimate.ts'
+import type { Features } from '../features.ts'
 import { checkExpression, type MessageTypes } from './checker.ts'
-import { estimateCost } from './cost-estimate.ts'
-import { CompileError } from './errors.ts'
-import { CostMeter, Evaluator, type Variables } from './evaluator.ts'
+import { foldConstants } from './constants.ts'
+import { estimateCost, type SizeLimits } from './cost-estimate.ts'
+import { CompileError, type Issue } from './errors.ts'
+import { Evaluator, type Variables } from './evaluator.ts'
+import { withLegacyCalls } from './legacy-calls.ts'
 import { kubernetesFunctions } from './library/catalog.ts'
 import { parseExpression } from './parser.ts'
-import { portabilityIssues } from './portability.ts'
-import { type CelType, dyn, isAssignable, typeName, typeType } from './types.ts'
+import { constantIssues, portabilityIssues } from './portability.ts'
+import { CostMeter } from './runtime-cost.ts'
+import { type CelType, dyn, isAssignable, isUntyped, typeName } from './types.ts'
 import { type CelValue, TypeValue } from './values.ts'
 
 /** The cost limit for one evaluation. */
@@ -22,13 +25,19 @@ export const costPerCallMax = 1_000_000
 /** The total cost budget for all expressions evaluated for one object. */
 export const costPerObjectMax = 10_000_000
 
+export interface PortabilityProblem {
+  readonly message: string
+  /** Skedia 0.9.0 accepted the expression, so a lenient cluster only warns. */
+  readonly isTolerable: boolean
+}
+
 export interface Program {
   readonly text: string
   readonly type: CelType
-  /** The worst-case cost, given a size bound for all variables. */
-  estimateCost(variable: Extent): number
+  /** The worst-case cost, given the bounds of the variable. */
+  estimateCost(limits: SizeLimits, features: Pick<Features, 'isLenient'>): number
   /** The reason why a release of Kubernetes would reject the expression as a new one, if any. */
-  portabilityProblem(release: { readonly minor: number }): string | undefined
+  portabilityProblem(features: Pick<Features, 'minor'>): PortabilityProblem | undefined
   /** @throws CelError on a runtime error, CostError if the meter's limit is exceeded */
   evaluate(variables: Variables | ReadonlyMap<string, CelValue>, meter?: CostMeter): CelValue
 }
@@ -40,8 +49,10 @@ export interface CompileOptions {
   readonly messageTypes?: MessageTypes
   /** The functions that Kubernetes offers only in this kind of expression, or earlier than in others. */
   readonly extensions?: readonly string[]
-  /** The allowed result types. Defaults to any type. `dyn` is always allowed. */
+  /** The allowed result types. Defaults to any type. `dyn` compiles too, but is a portability problem. */
   readonly resultTypes?: readonly CelType[]
+  /** Whether Kubernetes accepts a result of type `dyn` in this kind of expression. */
+  readonly acceptsUntypedResult?: boolean
 }
 
 /** Identifiers that denote types, as in `type(x) == string`. */
@@ -63,12 +74,27 @@ const typeNames: ReadonlyMap<string, CelValue> = new Map(
   ].map((name) => [name, new TypeValue(name)]),
 )
 
-function resultIssue(type: CelType, wanted: readonly CelType[]): string | undefined {
-  if (type.kind === 'dyn' || wanted.some((each) => isAssignable(each, type, new Map()))) return undefined
-  const [first = dyn] = wanted
-  return wanted.length === 1
-    ? `must evaluate to ${typeName(first)}`
-    : `must evaluate to one of ${wanted.map(typeName).join(', ')}`
+function resultRequirement(wanted: readonly CelType[]): string {
+  const names = wanted.map(typeName).join(', ')
+  return wanted.length === 1 ? `must evaluate to ${names}` : `must evaluate to one of ${names}`
+}
+
+/**
+ * Policies see untyped objects, so Kubernetes refuses `object.spec.paused` and wants `object.spec.paused ==
+ * true`.
+ */
+function untypedResultProblem(
+  type: CelType,
+  { resultTypes, acceptsUntypedResult }: CompileOptions,
+): PortabilityProblem | undefined {
+  if (
+    resultTypes === undefined ||
+    acceptsUntypedResult === true ||
+    !isUntyped(type) ||
+    resultTypes.includes(dyn)
+  )
+    return undefined
+  return { message: `${resultRequirement(resultTypes)} but got dyn`, isTolerable: true }
 }
 
 /**
@@ -82,26 +108,36 @@ export function compile(text: string, options: CompileOptions): Program {
     isType: (name) => typeNames.has(name),
   })
   const scope = (name: string): CelType | undefined =>
-    options.variables.get(name) ?? (typeNames.has(name) ? typeType : undefined)
+    options.variables.get(name) ?? (typeNames.has(name) ? { kind: 'type', of: name } : undefined)
   const messageType = options.messageTypes ?? (() => undefined)
-  const inferred = checkExpression({ text, expression, scope, functions, messageType })
-  const type = inferred.get(expression) ?? dyn
-  const issue = options.resultTypes === undefined ? undefined : resultIssue(type, options.resultTypes)
-  if (issue !== undefined) throw new CompileError(text, [{ message: issue, position: expression.position }])
+  const exact = checkExpression({ expression, scope, functions, messageType, isExact: true })
+  const checked =
+    exact.issues.length === 0
+      ? exact
+      : checkExpression({ expression, scope, functions, messageType, isExact: false })
+  if (checked.issues.length > 0) throw new CompileError(text, checked.issues)
+  const { types } = checked
+  const type = types.get(expression) ?? dyn
+  if (options.resultTypes?.some((wanted) => isAssignable(wanted, type, new Map())) === false)
+    throw new CompileError(text, [
+      { message: resultRequirement(options.resultTypes), position: expression.position },
+    ])
+  const plan = foldConstants(withLegacyCalls(checked), typeNames)
+  const problemOf = (issues: readonly Issue[], isTolerable: boolean): PortabilityProblem | undefined =>
+    issues.length === 0
+      ? undefined
+      : { message: `compilation failed: ${new CompileError(text, issues).message}`, isTolerable }
   return {
     text,
     type,
-    estimateCost: (variable) => estimateCost(expression, inferred, variable),
-    portabilityProblem({ minor }) {
-      const issues = portabilityIssues(inferred, { minor, extensions: options.extensions }, (constant) =>
-        new Evaluator({ functions, meter: new CostMeter(Infinity) }).run(constant, () => undefined),
-      )
-      return issues.length === 0 ? undefined : `compilation failed: ${new CompileError(text, issues).message}`
-    },
+    estimateCost: (limits, { isLenient }) => estimateCost(expression, { types, limits, isLenient }),
+    portabilityProblem: ({ minor }) =>
+      problemOf(portabilityIssues(plan, { minor, extensions: options.extensions }), false) ??
+      problemOf([...exact.issues, ...constantIssues(plan)], true) ??
+      untypedResultProblem(type, options),
     evaluate(variables, meter = new CostMeter(costPerCallMax)) {
       const read = typeof variables === 'function' ? variables : (name: string) => variables.get(name)
-      const evaluator = new Evaluator({ functions, meter })
-      return evaluator.run(expression, (name) => typeNames.get(name) ?? read(name))
+      return new Evaluator(plan, meter).run(expression, read)
     },
   }
 }

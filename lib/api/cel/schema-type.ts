@@ -23,6 +23,26 @@ const escapes: ReadonlyMap<string, string> = new Map([
   ['/', '__slash__'],
 ])
 
+/**
+ * Objects are named by their path, so two fields with the same schema have different types, as in Kubernetes.
+ */
+const rootTypeName = 'selfType'
+
+/** Gives all objects from schemas one name, so that they can be compared. */
+export function withoutPathNames(type: CelType): CelType {
+  switch (type.kind) {
+    case 'object':
+      return type.name.startsWith(rootTypeName) ? { ...type, name: 'object' } : type
+    case 'list':
+      return { ...type, element: withoutPathNames(type.element) }
+    case 'map':
+    case 'optional':
+      return { ...type, value: withoutPathNames(type.value) }
+    default:
+      return type
+  }
+}
+
 /** Escapes a field name for CEL. Returns undefined if the name cannot be escaped. */
 export function escapeField(name: string): string | undefined {
   if (reserved.has(name)) return `__${name}__`
@@ -44,13 +64,13 @@ function stringType(format: unknown): CelType {
   }
 }
 
-function childType(schema: unknown): CelType | undefined {
+function childType(schema: unknown, name: string): CelType | undefined {
   if (!isObject(schema)) return undefined
-  return schemaType(schema, { isResource: schema['x-kubernetes-embedded-resource'] === true })
+  return schemaType(schema, { isResource: schema['x-kubernetes-embedded-resource'] === true, name })
 }
 
-function arrayType(schema: JsonObject): CelType | undefined {
-  const element = childType(schema['items'])
+function arrayType(schema: JsonObject, name: string): CelType | undefined {
+  const element = childType(schema['items'], `${name}.@idx`)
   if (element === undefined) return undefined
   const listType = schema['x-kubernetes-list-type']
   if (listType === 'set') return { kind: 'list', element, listType }
@@ -68,27 +88,27 @@ const metadataFields: ReadonlyMap<string, ObjectField> = new Map([
   ['generateName', { name: 'generateName', type: types.string }],
 ])
 
-function objectType(schema: JsonObject, isResource: boolean): CelType | undefined {
+function objectType(schema: JsonObject, isResource: boolean, path: string): CelType | undefined {
   const additional = schema['additionalProperties']
   if (isObject(additional)) {
-    const value = childType(additional)
+    const value = childType(additional, `${path}.@elem`)
     return value === undefined ? undefined : types.mapOf(types.string, value)
   }
   const fields = new Map<string, ObjectField>(isResource ? resourceFields : [])
   const properties = isObject(schema['properties']) ? schema['properties'] : {}
   for (const [name, property] of Object.entries(properties)) {
     if (isResource && name === 'metadata') continue
-    const type = childType(property)
+    const type = childType(property, `${path}.${name}`)
     const escaped = escapeField(name)
     if (type !== undefined && escaped !== undefined) fields.set(escaped, { name, type })
     // Since Kubernetes 1.31, reserved words also work unescaped: `self.namespace`.
     if (type !== undefined && reserved.has(name)) fields.set(name, { name, type })
   }
   if (isResource) {
-    const type: CelType = { kind: 'object', name: 'object.metadata', fields: metadataFields }
+    const type: CelType = { kind: 'object', name: `${path}.metadata`, fields: metadataFields }
     fields.set('metadata', { name: 'metadata', type })
   }
-  return { kind: 'object', name: 'object', fields }
+  return { kind: 'object', name: path, fields }
 }
 
 /**
@@ -97,14 +117,14 @@ function objectType(schema: JsonObject, isResource: boolean): CelType | undefine
  */
 export function schemaType(
   schema: JsonObject,
-  { isResource = false }: { readonly isResource?: boolean } = {},
+  { isResource = false, name = rootTypeName }: { readonly isResource?: boolean; readonly name?: string } = {},
 ): CelType | undefined {
   if (schema['x-kubernetes-int-or-string'] === true) return types.dyn
   switch (schema['type']) {
     case 'array':
-      return arrayType(schema)
+      return arrayType(schema, name)
     case 'object':
-      return objectType(schema, isResource)
+      return objectType(schema, isResource, name)
     case 'string':
       return stringType(schema['format'])
     case 'boolean':
@@ -114,6 +134,6 @@ export function schemaType(
     case 'integer':
       return types.int
     default:
-      return isResource ? objectType(schema, isResource) : undefined
+      return isResource ? objectType(schema, isResource, name) : undefined
   }
 }

@@ -19,8 +19,16 @@ export class Duration {
 /** Nanoseconds since the Unix epoch. */
 export class Timestamp {
   readonly nanos: bigint
-  constructor(nanos: bigint) {
+  /** The zone in which it was written, and is printed. */
+  readonly offsetMinutes: number
+  constructor(nanos: bigint, offsetMinutes = 0) {
     this.nanos = nanos
+    this.offsetMinutes = offsetMinutes
+  }
+
+  /** Whole seconds since the epoch, rounded down. */
+  get seconds(): bigint {
+    return this.nanos / nanosPerSecond - (this.nanos % nanosPerSecond < 0n ? 1n : 0n)
   }
 }
 
@@ -51,17 +59,22 @@ export function parseSchemaDuration(text: string): Duration | undefined {
   return parts.length === 0 ? undefined : new Duration(parts.reduce((sum, nanos) => sum + nanos))
 }
 
-const timestampShape = /^(\d{4}-\d{2}-\d{2})[Tt](\d{2}:\d{2}:\d{2})(?:\.(\d{1,9})\d*)?([Zz]|[+-]\d{2}:\d{2})$/
+const timestampShape =
+  /^(\d{4}-\d\d-\d\d)T(\d\d?:\d\d:\d\d)(?:[.,](\d{1,9})\d*)?(?:Z|([+-])([01]\d|2[0-4]):([0-5]\d|60))$/
 
-/** Parses an RFC 3339 timestamp. Returns undefined if it is invalid. */
+/** Parses an RFC 3339 timestamp as Go does. Returns undefined if it is invalid. */
 export function parseTimestamp(text: string): Timestamp | undefined {
-  const match =
-    timestampShape.exec(text) ?? (/^\d{4}-\d{2}-\d{2}$/.test(text) ? ['', text, '00:00:00', '', 'Z'] : null)
-  if (match === null) return undefined
-  const [, date = '', time = '', fraction = '', zone = ''] = match
-  const ms = Date.parse(`${date}T${time}${zone.toUpperCase()}`)
-  if (Number.isNaN(ms) || !isValidTime(`${date}T${time}Z`)) return undefined
-  return new Timestamp(BigInt(ms) * nanosPerMs + BigInt(fraction.padEnd(9, '0')))
+  const [, date, time = '', fraction = '', sign, hours = 0, minutes = 0] = timestampShape.exec(text) ?? []
+  const local = `${date}T${time.padStart(8, '0')}Z`
+  if (date === undefined || !isValidTime(local)) return undefined
+  const offsetMinutes = (sign === '-' ? -1 : 1) * (60 * Number(hours) + Number(minutes))
+  const ms = Date.parse(local) - offsetMinutes * 60_000
+  return new Timestamp(BigInt(ms) * nanosPerMs + BigInt(fraction.padEnd(9, '0')), offsetMinutes)
+}
+
+/** Parses a field with `format: date` or `format: date-time`. */
+export function parseSchemaTimestamp(text: string): Timestamp | undefined {
+  return parseTimestamp(/t/i.test(text) ? text.toUpperCase() : `${text}T00:00:00Z`)
 }
 
 function fractionText(nanos: bigint, digits: number): string {
@@ -69,19 +82,20 @@ function fractionText(nanos: bigint, digits: number): string {
   return text === '' ? '' : `.${text}`
 }
 
-/** Formats as RFC 3339 in UTC, with only the fractional digits needed. */
-export function formatTimestamp(value: Timestamp): string {
-  const second = value.nanos / nanosPerSecond - (value.nanos % nanosPerSecond < 0n ? 1n : 0n)
-  const rest = value.nanos - second * nanosPerSecond
-  const date = new Date(Number(second) * 1000)
-  return `${date.toISOString().slice(0, 19)}${fractionText(rest, 9)}Z`
+/** Formats as RFC 3339, with only the fractional digits needed. */
+export function formatTimestamp({ nanos, seconds, offsetMinutes }: Timestamp): string {
+  const local = new Date((Number(seconds) + 60 * offsetMinutes) * 1000).toISOString()
+  const offset = [Math.abs(offsetMinutes) / 60, Math.abs(offsetMinutes) % 60].map((part) =>
+    String(Math.floor(part)).padStart(2, '0'),
+  )
+  const zone = offsetMinutes === 0 ? 'Z' : `${offsetMinutes < 0 ? '-' : '+'}${offset.join(':')}`
+  return `${local.slice(0, -5).replace(/^\+0/, '')}${fractionText(nanos - seconds * nanosPerSecond, 9)}${zone}`
 }
 
-/** Formats in seconds (`5400s`), like CEL's `string(duration)`. */
-export function formatDuration(value: Duration): string {
-  const magnitude = value.nanos < 0n ? -value.nanos : value.nanos
-  const sign = value.nanos < 0n ? '-' : ''
-  return `${sign}${magnitude / nanosPerSecond}${fractionText(magnitude % nanosPerSecond, 9)}s`
+/** Formats in seconds (`5400s`), like CEL's `string(duration)`, which has the precision of a double. */
+export function formatDuration({ nanos }: Duration): string {
+  const seconds = Number(nanos / nanosPerSecond) + Number(nanos % nanosPerSecond) / 1e9
+  return `${seconds !== 0 && Math.abs(seconds) < 1e-6 ? seconds.toFixed(9).replace(/0+$/, '') : seconds}s`
 }
 
 export type TimePart =
@@ -95,22 +109,26 @@ export type TimePart =
   | 'second'
   | 'ms'
 
-/** Shifts a time into a zone, given as `+05:30` or an IANA name. Returns undefined for an unknown zone. */
-function inZone(ms: number, zone: string): Date | undefined {
-  const offset = /^([+-]?)(\d{2}):(\d{2})$/.exec(zone)
-  if (offset !== null) {
-    const minutes = Number(offset[2]) * 60 + Number(offset[3])
-    return new Date(ms + (offset[1] === '-' ? -minutes : minutes) * 60_000)
-  }
+/** The offset of a zone, given as `+05:30` or an IANA name. Returns undefined for an unknown zone. */
+function zoneOffsetMs(ms: number, zone: string): number | undefined {
+  if (zone === 'UTC' || zone === '') return 0
+  const [, sign, hours, minutes = 0, seconds = 0] =
+    /^([+-]?)(\d{1,6}):(\d{1,6})$/.exec(zone) ??
+    /^GMT([+-])(\d\d):(\d\d)(?::(\d\d))?$/.exec(namedOffset(ms, zone)) ??
+    []
+  if (hours === undefined) return undefined
+  return (sign === '-' ? -1000 : 1000) * (3600 * Number(hours) + 60 * Number(minutes) + Number(seconds))
+}
+
+/** `GMT+05:30`, or '' for an unknown zone. Names are case-sensitive in Go, but not in JavaScript. */
+function namedOffset(ms: number, zone: string): string {
+  if (!/^[A-Z]/.test(zone)) return ''
   try {
-    const format = new Intl.DateTimeFormat('sv-SE', {
-      timeZone: zone,
-      dateStyle: 'short',
-      timeStyle: 'medium',
-    })
-    return new Date(`${format.format(new Date(ms)).replace(' ', 'T')}Z`)
+    const format = new Intl.DateTimeFormat('en-US', { timeZone: zone, timeZoneName: 'longOffset' })
+    const name = format.formatToParts(ms).find(({ type }) => type === 'timeZoneName')?.value ?? ''
+    return name === 'GMT' ? 'GMT+00:00' : name
   } catch (error) {
-    if (error instanceof RangeError) return undefined
+    if (error instanceof RangeError) return ''
     throw error
   }
 }
@@ -120,9 +138,10 @@ function inZone(ms: number, zone: string): Date | undefined {
  * except for `day`.
  */
 export function timePart(value: Timestamp, part: TimePart, zone = 'UTC'): number | undefined {
-  const ms = Number(value.nanos / nanosPerMs)
-  const date = zone === 'UTC' || zone === '' ? new Date(ms) : inZone(ms, zone)
-  if (date === undefined) return undefined
+  const ms = Number(value.seconds) * 1000
+  const offsetMs = zoneOffsetMs(ms, zone)
+  if (offsetMs === undefined) return undefined
+  const date = new Date(ms + offsetMs)
   switch (part) {
     case 'year':
       return date.getUTCFullYear()
@@ -133,7 +152,7 @@ export function timePart(value: Timestamp, part: TimePart, zone = 'UTC'): number
     case 'weekday':
       return date.getUTCDay()
     case 'dayOfYear':
-      return Math.floor((date.getTime() - Date.UTC(date.getUTCFullYear(), 0, 1)) / 86_400_000)
+      return Math.round((date.getTime() - new Date(date).setUTCMonth(0, 1)) / 86_400_000)
     case 'hour':
       return date.getUTCHours()
     case 'minute':
@@ -141,6 +160,6 @@ export function timePart(value: Timestamp, part: TimePart, zone = 'UTC'): number
     case 'second':
       return date.getUTCSeconds()
     case 'ms':
-      return Number((value.nanos / nanosPerMs) % 1000n)
+      return Number((value.nanos - value.seconds * nanosPerSecond) / nanosPerMs)
   }
 }

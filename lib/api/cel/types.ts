@@ -51,7 +51,8 @@ export type SimpleKind =
 
 export type CelType =
   | { readonly kind: SimpleKind }
-  | { readonly kind: 'type' }
+  /** `of` is set for the name of a type, such as `int`. */
+  | { readonly kind: 'type'; readonly of?: string }
   | ListType
   | { readonly kind: 'map'; readonly key: CelType; readonly value: CelType }
   | { readonly kind: 'optional'; readonly value: CelType }
@@ -85,6 +86,11 @@ export function mapOf(key: CelType, value: CelType): CelType {
 
 export function optionalOf(value: CelType): CelType {
   return { kind: 'optional', value }
+}
+
+/** Whether only the value can tell its type. The items of `[]` have an unbound type parameter. */
+export function isUntyped({ kind }: CelType): boolean {
+  return kind === 'dyn' || kind === 'parameter'
 }
 
 /** Declares an opaque type, such as `kubernetes.Quantity`. */
@@ -167,7 +173,7 @@ export type Bindings = Map<string, CelType>
 
 function bindParameter(name: string, actual: CelType, bindings: Bindings): boolean {
   const bound = bindings.get(name)
-  if (bound === undefined || bound.kind === 'dyn') {
+  if (bound === undefined) {
     bindings.set(name, actual)
     return true
   }
@@ -205,6 +211,17 @@ export function isAssignable(wanted: CelType, actual: CelType, bindings: Binding
 
 function isNullable(type: CelType): boolean {
   return ['null_type', 'opaque', 'object', 'optional', 'timestamp', 'duration'].includes(type.kind)
+}
+
+/** Whether two types are the same. An unbound type parameter is the same as any type, but `dyn` is not. */
+export function isEquivalent(a: CelType, b: CelType): boolean {
+  if (a.kind === 'parameter' || b.kind === 'parameter') return true
+  if (a.kind === 'list' && b.kind === 'list') return isEquivalent(a.element, b.element)
+  if (a.kind === 'map' && b.kind === 'map')
+    return isEquivalent(a.key, b.key) && isEquivalent(a.value, b.value)
+  if (a.kind === 'optional' && b.kind === 'optional') return isEquivalent(a.value, b.value)
+  if (a.kind === 'type' && b.kind === 'type') return a.of === undefined || b.of === undefined || a.of === b.of
+  return typeName(a) === typeName(b)
 }
 
 /** Returns the common type of `a` and `b`, if any. */

@@ -18,7 +18,7 @@
 import { Int64, jsonInteger } from '../meta/int64.ts'
 import { isArray, isObject, type JsonObject } from '../meta/json.ts'
 import { CelError } from './errors.ts'
-import { type Duration, parseSchemaDuration, parseTimestamp, type Timestamp } from './time.ts'
+import { type Duration, parseSchemaDuration, parseSchemaTimestamp, type Timestamp } from './time.ts'
 import { type CelType, dyn, type ListType, type ObjectType } from './types.ts'
 
 export class Uint {
@@ -54,11 +54,19 @@ export class Opaque {
   readonly key: string
   readonly content: unknown
   readonly fields: ReadonlyMap<string, CelValue>
-  constructor(type: string, key: string, content: unknown, fields: ReadonlyMap<string, CelValue> = noFields) {
+  /** Its size in costs. */
+  readonly size: number
+  constructor(
+    type: string,
+    key: string,
+    content: unknown,
+    { fields = noFields, size = 1 }: Partial<Pick<Opaque, 'fields' | 'size'>> = {},
+  ) {
     this.type = type
     this.key = key
     this.content = content
     this.fields = fields
+    this.size = size
   }
 }
 
@@ -130,6 +138,8 @@ export class CelList {
 
 /** A map or an object. Its values may be computed lazily. */
 export class CelMap {
+  /** Set if it comes from JSON with a declared type. */
+  readonly type: CelType | undefined
   readonly #known: Map<MapKey, CelValue>
   readonly #read: (key: MapKey) => CelValue | undefined
   readonly #listKeys: () => readonly CelValue[]
@@ -139,7 +149,9 @@ export class CelMap {
     known: Map<MapKey, CelValue>,
     listKeys: () => readonly CelValue[],
     read: (key: MapKey) => CelValue | undefined = () => undefined,
+    type?: CelType,
   ) {
+    this.type = type
     this.#known = known
     this.#listKeys = listKeys
     this.#read = read
@@ -176,6 +188,7 @@ export class CelMap {
       new Map(),
       () => Object.keys(raw).filter((key) => raw[key] !== undefined),
       (key) => fieldFromJson(raw, key, valueType),
+      type.kind === 'map' ? type : undefined,
     )
   }
 
@@ -190,6 +203,7 @@ export class CelMap {
           ? undefined
           : fieldFromJson(raw, field.name, field.type)
       },
+      type,
     )
   }
 
@@ -225,7 +239,7 @@ function scalarFromJson(value: string | number, type: CelType): CelValue {
   }
   switch (type.kind) {
     case 'timestamp':
-      return parseTimestamp(value) ?? value
+      return parseSchemaTimestamp(value) ?? value
     case 'duration':
       return parseSchemaDuration(value) ?? value
     case 'bytes':

@@ -18,6 +18,8 @@ export interface FieldError {
   readonly field: string
   /** `Invalid value: "x": must be…`, as upstream prints it after the field. */
   readonly message: string
+  /** Earlier releases of Skedia accepted this, so a lenient cluster only warns. See `leniency.ts`. */
+  readonly isTolerable?: boolean
 }
 
 function show(value: unknown): string {

@@ -3,9 +3,10 @@
  *
  * Source: k8s.io/dynamic-resource-allocation cel/compile.go.
  */
-import type { Extent } from '../cel/call-estimate.ts'
+import type { SizeLimits } from '../cel/cost-estimate.ts'
 import { CompileError } from '../cel/errors.ts'
-import { quantityType, quantityValue, readSemver } from '../cel/library/amounts.ts'
+import { readSemver } from '../cel/library/amounts.ts'
+import { quantityType, readQuantity } from '../cel/library/quantities.ts'
 import { semverFunctions } from '../cel/portability.ts'
 import { compile, costPerCallMax, type Program } from '../cel/program.ts'
 import { bool, dyn, int, mapOf, objectOf, opaque, string } from '../cel/types.ts'
@@ -13,7 +14,6 @@ import { CelMap, type CelValue, fromJson, type MapKey } from '../cel/values.ts'
 import type { Features } from '../features.ts'
 import { checkCount, checkEach, checkLength, collect, type Problems } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
-import { parseQuantity } from '../meta/quantity.ts'
 import type { Device, DeviceAttribute, DeviceSelector } from '../types.ts'
 import { qualify } from './names.ts'
 
@@ -33,6 +33,7 @@ export function compileSelector(expression: string): Program {
   return compile(expression, {
     variables: new Map([['device', deviceType]]),
     resultTypes: [bool],
+    acceptsUntypedResult: true,
     extensions,
   })
 }
@@ -57,7 +58,7 @@ export function deviceVariable(driver: string, device: Device): CelValue {
       ['driver', () => driver],
       ['allowMultipleAllocations', () => device.allowMultipleAllocations === true],
       ['attributes', () => byDomain(device.attributes, attributeValue)],
-      ['capacity', () => byDomain(device.capacity, ({ value }) => quantityValue(parseQuantity(value ?? 0)))],
+      ['capacity', () => byDomain(device.capacity, ({ value }) => readQuantity(String(value ?? 0)))],
     ]),
   )
 }
@@ -89,12 +90,16 @@ function expressionProblems(field: string, expression: string, features: Feature
   if (tooLong.length > 0) return tooLong
   try {
     const program = compileSelector(expression)
-    // A lenient cluster skips this check, so that a template of an earlier release still gives valid claims.
-    const problem = features.isLenient ? undefined : program.portabilityProblem(features)
+    const problem = program.portabilityProblem(features)
+    const isTooCostly = (isLenient: boolean): boolean =>
+      program.estimateCost(deviceLimits, { isLenient }) > costPerCallMax
+    // A lenient cluster only warns, so that a template of an earlier release still gives valid claims.
     return collect(
-      problem !== undefined && invalidValue(field, expression, problem),
-      program.estimateCost(deviceExtent) > costPerCallMax &&
-        forbiddenField(field, 'too complex, exceeds cost limit'),
+      problem !== undefined && { ...invalidValue(field, expression, problem.message), isTolerable: true },
+      isTooCostly(false) && {
+        ...forbiddenField(field, 'too complex, exceeds cost limit'),
+        isTolerable: !isTooCostly(true),
+      },
     )
   } catch (error) {
     if (!(error instanceof CompileError)) throw error
@@ -103,4 +108,4 @@ function expressionProblems(field: string, expression: string, features: Feature
 }
 
 /** A device has at most 32 attributes and capacities. */
-const deviceExtent: Extent = { size: 32, part: () => deviceExtent }
+const deviceLimits: SizeLimits = (path) => (path.length === 0 ? 0 : 32)

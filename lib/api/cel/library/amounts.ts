@@ -1,140 +1,15 @@
 /**
- * Functions on quantities, semantic versions and numbers.
+ * Functions on semantic versions and numbers.
  *
- * Source: k8s.io/apiserver pkg/cel/library/quantity.go, semverlib.go; cel-go ext/math.go; semver.org.
+ * Source: k8s.io/apiserver pkg/cel/library/semverlib.go; cel-go ext/math.go; semver.org.
  */
-import {
-  addQuantities,
-  compareQuantities,
-  parseQuantity,
-  quantityOf,
-  QuantityError,
-  subtractQuantities,
-  toNumber,
-} from '../../meta/quantity.ts'
-import type { Quantity } from '../../meta/quantity.ts'
 import { CelError, noSuchOverload } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'
 import type { Overload } from '../function-table.ts'
 import { checkedInt, compare } from '../operations.ts'
 import { CelList, Opaque, Uint } from '../values.ts'
 import type { CelValue } from '../values.ts'
-import { contentOf, intOf, textOf, traversalCost } from './arguments.ts'
-
-class Amount {
-  readonly quantity: Quantity
-  constructor(quantity: Quantity) {
-    this.quantity = quantity
-  }
-}
-
-export const quantityType = 'kubernetes.Quantity'
-const unit = 1_000_000_000n
-
-export function quantityValue(quantity: Quantity): Opaque {
-  return new Opaque(quantityType, String(quantity.nano), new Amount(quantity))
-}
-
-function readQuantity(text: CelValue | undefined): Quantity {
-  try {
-    return parseQuantity(textOf(text))
-  } catch (error) {
-    if (error instanceof QuantityError) throw new CelError(error.message)
-    throw error
-  }
-}
-
-function isReadable(read: () => unknown): boolean {
-  try {
-    read()
-    return true
-  } catch (error) {
-    if (error instanceof CelError) return false
-    throw error
-  }
-}
-
-/** Converts an operand, either a quantity or an integer, to a quantity. */
-function quantityOfValue(value: CelValue | undefined): Quantity {
-  return typeof value === 'bigint' ? quantityOf(value) : contentOf(value, Amount).quantity
-}
-
-function isInteger({ nano }: Quantity): boolean {
-  return (
-    nano % unit === 0n &&
-    nano / unit <= 9_223_372_036_854_775_807n &&
-    nano / unit >= -9_223_372_036_854_775_808n
-  )
-}
-
-const sums: readonly Overload[] = [
-  ['add', addQuantities] as const,
-  ['sub', subtractQuantities] as const,
-].flatMap(([name, combine]) =>
-  [quantityType, 'int'].map((other) =>
-    memberFunction(name, {
-      parameters: `${quantityType}, ${other}`,
-      result: quantityType,
-      run: (a, b) => quantityValue(combine(quantityOfValue(a), quantityOfValue(b))),
-    }),
-  ),
-)
-
-const quantities: readonly Overload[] = [
-  globalFunction('quantity', {
-    parameters: 'string',
-    result: quantityType,
-    run: (text) => quantityValue(readQuantity(text)),
-    cost: traversalCost(),
-  }),
-  globalFunction('isQuantity', {
-    parameters: 'string',
-    result: 'bool',
-    run: (text) => isReadable(() => readQuantity(text)),
-    cost: traversalCost(),
-  }),
-  // Kubernetes documents `q.sign()`, but implements only `sign(q)`.
-  ...[globalFunction, memberFunction].map((declare) =>
-    declare('sign', {
-      parameters: quantityType,
-      result: 'int',
-      run: (value) => BigInt(compareQuantities(quantityOfValue(value), quantityOf(0))),
-    }),
-  ),
-  memberFunction('isInteger', {
-    parameters: quantityType,
-    result: 'bool',
-    run: (value) => isInteger(quantityOfValue(value)),
-  }),
-  memberFunction('asInteger', {
-    parameters: quantityType,
-    result: 'int',
-    run: (value) => {
-      const quantity = quantityOfValue(value)
-      if (!isInteger(quantity)) throw new CelError('cannot convert value to integer')
-      return quantity.nano / unit
-    },
-  }),
-  memberFunction('asApproximateFloat', {
-    parameters: quantityType,
-    result: 'double',
-    run: (value) => toNumber(quantityOfValue(value)),
-  }),
-  ...sums,
-]
-
-/** Declares `isLessThan`, `isGreaterThan` and `compareTo` for a type. */
-function comparisons(
-  type: string,
-  order: (a: CelValue | undefined, b: CelValue | undefined) => number,
-): readonly Overload[] {
-  const parameters = `${type}, ${type}`
-  return [
-    memberFunction('isLessThan', { parameters, result: 'bool', run: (a, b) => order(a, b) < 0 }),
-    memberFunction('isGreaterThan', { parameters, result: 'bool', run: (a, b) => order(a, b) > 0 }),
-    memberFunction('compareTo', { parameters, result: 'int', run: (a, b) => BigInt(order(a, b)) }),
-  ]
-}
+import { comparisons, contentOf, intOf, succeeds, textOf, traversalCost } from './arguments.ts'
 
 const semverType = 'kubernetes.Semver'
 export const semverShape =
@@ -164,6 +39,9 @@ export function readSemver(text: CelValue | undefined, isNormalized?: CelValue):
   if (match === null) throw new CelError(`Invalid semantic version ${JSON.stringify(text)}`)
   const numbers = [match[1], match[2], match[3]].map((part) => BigInt(part ?? '0'))
   const prerelease = match[4] === undefined ? [] : match[4].split('.')
+  const isTooLarge = (part: bigint | string): boolean => /^\d+$/.test(`${part}`) && BigInt(part) >= 2n ** 64n
+  if ([...numbers, ...prerelease].some(isTooLarge))
+    throw new CelError(`a number in ${JSON.stringify(text)} is out of range`)
   const key = `${numbers.join('.')}-${prerelease.join('.')}`
   return new Opaque(semverType, key, new Semver(numbers, prerelease))
 }
@@ -200,7 +78,7 @@ const semvers: readonly Overload[] = [
     globalFunction('isSemver', {
       parameters,
       result: 'bool',
-      run: (text, isNormalized) => isReadable(() => readSemver(text, isNormalized)),
+      run: (text, isNormalized) => succeeds(() => readSemver(text, isNormalized)),
       cost: traversalCost(),
     }),
   ]),
@@ -208,7 +86,7 @@ const semvers: readonly Overload[] = [
     memberFunction(name, {
       parameters: semverType,
       result: 'int',
-      run: (value) => contentOf(value, Semver).numbers[index] ?? 0n,
+      run: (value) => BigInt.asIntN(64, contentOf(value, Semver).numbers[index] ?? 0n),
     }),
   ),
 ]
@@ -322,8 +200,6 @@ const arithmeticOverloads: readonly Overload[] = [
 ]
 
 export const amountLibrary: readonly Overload[] = [
-  ...quantities,
-  ...comparisons(quantityType, (a, b) => compareQuantities(quantityOfValue(a), quantityOfValue(b))),
   ...semvers,
   ...comparisons(semverType, compareSemver),
   ...arithmeticOverloads,

@@ -11,6 +11,7 @@ import { dns1123LabelProblems, nameProblems } from '../../meta/names.ts'
 import { CelError } from '../errors.ts'
 import { memberFunction } from '../function-table.ts'
 import type { Overload } from '../function-table.ts'
+import { listCost, sizeOf, traversal } from '../runtime-cost.ts'
 import { opaque } from '../types.ts'
 import type { CelType } from '../types.ts'
 import { Opaque } from '../values.ts'
@@ -63,6 +64,11 @@ const decision = 'kubernetes.authorization.Decision'
 /** High enough to limit an expression to two checks. */
 const checkCost = 350_000
 
+/** A selector may have a requirement for every two characters, and each costs 50. */
+function selectorCost(length: number): number {
+  return listCost + traversal(length) + 50 * Math.ceil(length / 2)
+}
+
 const anything: AccessCheck = {
   group: '',
   resource: '',
@@ -81,12 +87,9 @@ export const authorizerVariable: CelType = opaque(
 /** The value of `authorizer`. `request` supplies the attributes for `requestResource`. */
 export function authorizerValue(authorize: CheckAccess, request: Partial<AccessCheck> = {}): CelValue {
   const requested = new Opaque(resourceCheckType, '', new Check(authorize, { ...anything, ...request }))
-  return new Opaque(
-    authorizerType,
-    '',
-    new Check(authorize, anything),
-    new Map([['requestResource', requested]]),
-  )
+  return new Opaque(authorizerType, '', new Check(authorize, anything), {
+    fields: new Map([['requestResource', requested]]),
+  })
 }
 
 interface Step {
@@ -171,6 +174,7 @@ export const authorizerLibrary: readonly Overload[] = [
       parameters: `${on}, string`,
       result: resultType,
       run: (value, text) => next(value, resultType, change(textOf(text))),
+      cost: ([, text]) => (name.endsWith('Selector') ? selectorCost(sizeOf(text)) : 1),
     }),
   ),
   memberFunction('serviceAccount', {

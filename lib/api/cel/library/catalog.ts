@@ -5,6 +5,7 @@ import { authorizerLibrary } from './authorizer.ts'
 import { formatLibrary } from './format.ts'
 import { listLibrary } from './lists.ts'
 import { networkLibrary } from './network.ts'
+import { quantityLibrary } from './quantities.ts'
 import { regexLibrary } from './regex.ts'
 import { standardLibrary } from './standard.ts'
 import { stringLibrary } from './strings.ts'
@@ -19,6 +20,7 @@ export function kubernetesFunctions(): FunctionTable {
     regexLibrary,
     listLibrary,
     amountLibrary,
+    quantityLibrary,
     networkLibrary,
     formatLibrary,
     authorizerLibrary,

@@ -3,42 +3,49 @@
  *
  * Source: k8s.io/apiserver pkg/cel/library/format.go.
  */
+import { hasFormat } from '../../apiextensions/formats.ts'
 import { labelValueProblems, nameProblems, qualifiedNameProblems } from '../../meta/names.ts'
 import { CelError } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'
 import type { Overload } from '../function-table.ts'
-import { parseTimestamp } from '../time.ts'
+import { sizeOf, traversal } from '../runtime-cost.ts'
 import { CelList, Opaque, Optional } from '../values.ts'
 import { textOf } from './arguments.ts'
+import { checkRequestUrl } from './request-url.ts'
 
 type Problems = (text: string) => readonly string[]
 
 const formatType = 'kubernetes.NamedFormat'
 
-function unless(test: (text: string) => boolean, message: string): Problems {
-  return (text) => (test(text) ? [] : [message])
+function unlessValid(format: string, message: string): Problems {
+  return (text) => (hasFormat(text, format) ? [] : [message])
 }
 
-const uuid = /^[0-9a-fA-F]{8}-?[0-9a-fA-F]{4}-?[0-9a-fA-F]{4}-?[0-9a-fA-F]{4}-?[0-9a-fA-F]{12}$/
-const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
+function requestUrlProblems(text: string): readonly string[] {
+  try {
+    checkRequestUrl(text)
+    return []
+  } catch (error) {
+    if (error instanceof CelError) return [error.message]
+    throw error
+  }
+}
 
-const formats: ReadonlyMap<string, Problems> = new Map<string, Problems>([
-  ['dns1123Label', (text) => nameProblems('label', text)],
-  ['dns1123Subdomain', (text) => nameProblems('subdomain', text)],
-  ['dns1035Label', (text) => nameProblems('service', text)],
-  ['qualifiedName', qualifiedNameProblems],
-  ['dns1123LabelPrefix', (text) => nameProblems('label', text, true)],
-  ['dns1123SubdomainPrefix', (text) => nameProblems('subdomain', text, true)],
-  ['dns1035LabelPrefix', (text) => nameProblems('service', text, true)],
-  ['labelValue', labelValueProblems],
-  ['uri', unless((text) => URL.canParse(text) || text.startsWith('/'), 'invalid URI for request')],
-  ['uuid', unless((text) => uuid.test(text), 'does not match the UUID format')],
-  ['byte', unless((text) => base64.test(text), 'invalid base64')],
-  [
-    'date',
-    unless((text) => /^\d{4}-\d{2}-\d{2}$/.test(text) && parseTimestamp(text) !== undefined, 'invalid date'),
-  ],
-  ['datetime', unless((text) => parseTimestamp(text) !== undefined, 'invalid datetime')],
+/** Each format with the length of the regular expression that Kubernetes charges for. */
+const formats = new Map<string, readonly [Problems, patternLength: number]>([
+  ['dns1123Label', [(text) => nameProblems('label', text), 30]],
+  ['dns1123Subdomain', [(text) => nameProblems('subdomain', text), 60]],
+  ['dns1035Label', [(text) => nameProblems('service', text), 30]],
+  ['qualifiedName', [qualifiedNameProblems, 60]],
+  ['dns1123LabelPrefix', [(text) => nameProblems('label', text, true), 30]],
+  ['dns1123SubdomainPrefix', [(text) => nameProblems('subdomain', text, true), 60]],
+  ['dns1035LabelPrefix', [(text) => nameProblems('service', text, true), 30]],
+  ['labelValue', [labelValueProblems, 40]],
+  ['uri', [requestUrlProblems, 1103]],
+  ['uuid', [unlessValid('uuid', 'does not match the UUID format'), 70]],
+  ['byte', [unlessValid('byte', 'invalid base64'), 84]],
+  ['date', [unlessValid('date', 'invalid date'), 71]],
+  ['datetime', [unlessValid('datetime', 'invalid datetime'), 71]],
 ])
 
 function formatValue(name: string): Opaque {
@@ -58,11 +65,14 @@ export const formatLibrary: readonly Overload[] = [
     parameters: `${formatType}, string`,
     result: 'optional_type(list(string))',
     run: (format, text) => {
-      const problems = format instanceof Opaque ? formats.get(format.key) : undefined
+      const problems = format instanceof Opaque ? formats.get(format.key)?.[0] : undefined
       if (problems === undefined) throw new CelError('no such format')
       const found = problems(textOf(text))
       return found.length === 0 ? new Optional() : new Optional(CelList.of(found))
     },
-    cost: ([, text]) => Math.max(1, Math.ceil(textOf(text).length * 0.1 * 15)),
+    cost: ([format, text]) => {
+      const patternLength = format instanceof Opaque ? formats.get(format.key)?.[1] : undefined
+      return patternLength === undefined ? 1 : traversal(1 + sizeOf(text)) * Math.ceil(patternLength / 4)
+    },
   }),
 ]

@@ -3,45 +3,77 @@
  *
  * Source: k8s.io/apiserver pkg/cel/library/lists.go; cel-go ext/lists.go, ext/sets.go.
  */
-import { CelError } from '../errors.ts'
-import { globalFunction, memberFunction } from '../function-table.ts'
+import { CelError, noSuchOverload } from '../errors.ts'
+import { globalFunction, isOfType, memberFunction } from '../function-table.ts'
 import type { CallCost, Overload } from '../function-table.ts'
-import { calculate, compare, isEqual, isIn } from '../operations.ts'
+import { calculate, compareLoosely, isEqual, isIn, isOrderable, sortedBy } from '../operations.ts'
+import { listCost, sizeOf } from '../runtime-cost.ts'
 import { Duration } from '../time.ts'
+import { type CelType, isUntyped, parseType } from '../types.ts'
 import { CelList, Uint } from '../values.ts'
 import type { CelValue } from '../values.ts'
-import { intOf, listOf } from './arguments.ts'
+import { contentCost, intOf, listOf } from './arguments.ts'
 
-const perItem: CallCost = ([list]) => Math.max(1, listOf(list).size)
+/** The cost of a call that builds a list, before that of the items. */
+const allocationCost = 1 + listCost
+
+const scanning: Pick<Overload, 'cost' | 'work'> = {
+  cost: ([list]) => contentCost(list),
+  work: ([list]) => sizeOf(list),
+}
+const perResultItem: CallCost = (_, result) => allocationCost + (result === undefined ? 0 : sizeOf(result))
+
 /** In the worst case, every pair of items is compared. */
-const perPair: CallCost = ([a, b]) => Math.max(1, listOf(a).size * listOf(b).size)
+function perPair(passes: number): CallCost {
+  return ([a, b]) => 1 + passes * sizeOf(a) * sizeOf(b)
+}
 
-function isSorted(list: CelList): boolean {
-  for (let i = 1; i < list.size; i += 1) {
-    if (compare(list.at(i - 1) ?? null, list.at(i) ?? null) > 0) return false
-  }
-  return true
+/** The cost of sorting a list, or of finding its distinct items. */
+export function selfComparisonCost(list: CelValue | undefined): number {
+  const first = list instanceof CelList ? list.at(0) : undefined
+  const factor = typeof first === 'string' || first instanceof Uint8Array ? 2.1 : 2
+  return allocationCost + Math.floor(sizeOf(list) ** 2 * factor)
+}
+
+/** Kubernetes charges for sorting only if it knows the type of the items beforehand. */
+const sortCost: CallCost = ([list], _, [type]) =>
+  type?.kind === 'list' && !isUntyped(type.element) ? selfComparisonCost(list) : 1
+
+const flattenCost: CallCost = ([list, depth = 1n]) =>
+  allocationCost + (typeof depth === 'bigint' && depth > 0n ? Number(depth) * sizeOf(list) : 0)
+
+function orderableItems(value: CelValue | undefined): readonly CelValue[] {
+  const items = [...listOf(value)]
+  if (!items.every(isOrderable)) throw noSuchOverload()
+  return items
+}
+
+function isSorted(items: readonly CelValue[]): boolean {
+  return items.every((item, index) => index === 0 || compareLoosely(items[index - 1] ?? null, item) <= 0)
 }
 
 function extreme(name: string, sign: 1 | -1): (value: CelValue | undefined) => CelValue {
   return (value) => {
-    const [first, ...rest] = listOf(value)
+    const [first, ...rest] = orderableItems(value)
     if (first === undefined) throw new CelError(`${name} called on empty list`)
-    return rest.reduce((best, item) => (compare(item, best) * sign > 0 ? item : best), first)
+    return rest.reduce((best, item) => (compareLoosely(item, best) * sign > 0 ? item : best), first)
   }
 }
 
-const zeros: readonly (readonly [string, CelValue])[] = [
-  ['int', 0n],
-  ['uint', new Uint(0n)],
-  ['double', 0],
-  ['duration', new Duration(0n)],
+const zeros: readonly (readonly [CelType, CelValue])[] = [
+  [parseType('int'), 0n],
+  [parseType('uint'), new Uint(0n)],
+  [parseType('double'), 0],
+  [parseType('duration'), new Duration(0n)],
 ]
 
-/** The sum of an empty list is an int, because the element type is unknown at runtime. */
-function sum(value: CelValue | undefined): CelValue {
-  const [first, ...rest] = listOf(value)
-  return rest.reduce((total, item) => calculate('+', total, item), first ?? 0n)
+/** The first item decides the type of the sum. `declaredZero` is the sum of an empty list. */
+function sum(list: CelList, declaredZero: CelValue): CelValue {
+  const first = list.at(0)
+  if (first === undefined) return declaredZero
+  const zero = zeros.find(([type]) => isOfType(first, type))?.[1]
+  if (zero === undefined) throw noSuchOverload()
+  return [...list].reduce((total, item) => calculate('+', total, item), zero)
 }
 
 function find(list: CelList, wanted: CelValue | undefined, isLast: boolean): bigint {
@@ -50,13 +82,20 @@ function find(list: CelList, wanted: CelValue | undefined, isLast: boolean): big
   return BigInt(isLast ? items.findLastIndex(test) : items.findIndex(test))
 }
 
+function sorted(list: CelList): CelList {
+  const items = [...list]
+  return list.size === 0 ? list : CelList.of(sortedBy(items, items))
+}
+
 function distinct(list: CelList): CelList {
+  if (list.size === 0) return list
   const kept: CelValue[] = []
   for (const item of list) if (!kept.some((other) => isEqual(other, item))) kept.push(item)
   return CelList.of(kept)
 }
 
 function flatten(list: CelList, depth: number): CelValue[] {
+  if (depth < 0) throw new CelError('level must be non-negative')
   return Array.from(list).flatMap((item) =>
     item instanceof CelList && depth > 0 ? flatten(item, depth - 1) : [item],
   )
@@ -72,10 +111,7 @@ function slice(list: CelList, start: bigint, end: bigint): CelList {
   return CelList.of([...list].slice(Number(start), Number(end)))
 }
 
-const rangeMax = 100_000n
-
 function range(count: bigint): CelList {
-  if (count > rangeMax) throw new CelError(`lists.range: ${count} is too large`)
   return CelList.of(Array.from({ length: Math.max(0, Number(count)) }, (_, index) => BigInt(index)))
 }
 
@@ -85,25 +121,30 @@ const kubernetes: readonly Overload[] = [
   memberFunction('isSorted', {
     parameters: 'list(A)',
     result: 'bool',
-    run: (list) => isSorted(listOf(list)),
-    cost: perItem,
+    run: (list) => isSorted(orderableItems(list)),
+    ...scanning,
   }),
-  ...zeros.map(([type]) =>
-    memberFunction('sum', { parameters: `list(${type})`, result: type, run: sum, cost: perItem }),
+  ...zeros.map(([{ kind }, zero]) =>
+    memberFunction('sum', {
+      parameters: `list(${kind})`,
+      result: kind,
+      run: (list) => sum(listOf(list), zero),
+      ...scanning,
+    }),
   ),
-  memberFunction('min', { parameters: 'list(A)', result: 'A', run: extreme('min', -1), cost: perItem }),
-  memberFunction('max', { parameters: 'list(A)', result: 'A', run: extreme('max', 1), cost: perItem }),
+  memberFunction('min', { parameters: 'list(A)', result: 'A', run: extreme('min', -1), ...scanning }),
+  memberFunction('max', { parameters: 'list(A)', result: 'A', run: extreme('max', 1), ...scanning }),
   memberFunction('indexOf', {
     parameters: 'list(A), A',
     result: 'int',
     run: (list, item) => find(listOf(list), item, false),
-    cost: perItem,
+    ...scanning,
   }),
   memberFunction('lastIndexOf', {
     parameters: 'list(A), A',
     result: 'int',
     run: (list, item) => find(listOf(list), item, true),
-    cost: perItem,
+    ...scanning,
   }),
 ]
 
@@ -112,42 +153,50 @@ const general: readonly Overload[] = [
     parameters: 'list(A)',
     result: 'list(A)',
     run: (list) => distinct(listOf(list)),
-    cost: ([list]) => Math.max(1, listOf(list).size ** 2),
+    cost: ([list]) => selfComparisonCost(list),
   }),
   memberFunction('flatten', {
     parameters: 'list(A)',
     result: 'list(dyn)',
     run: (list) => CelList.of(flatten(listOf(list), 1)),
-    cost: perItem,
+    cost: flattenCost,
   }),
   memberFunction('flatten', {
     parameters: 'list(A), int',
     result: 'list(dyn)',
     run: (list, depth) => CelList.of(flatten(listOf(list), Number(intOf(depth)))),
-    cost: perItem,
+    cost: flattenCost,
   }),
   memberFunction('reverse', {
     parameters: 'list(A)',
     result: 'list(A)',
     run: (list) => CelList.of([...listOf(list)].reverse()),
-    cost: perItem,
+    cost: perResultItem,
+    work: ([list]) => sizeOf(list),
   }),
   memberFunction('slice', {
     parameters: 'list(A), int, int',
     result: 'list(A)',
     run: (list, start, end) => slice(listOf(list), intOf(start), intOf(end)),
-    cost: perItem,
+    cost: perResultItem,
+    work: ([list]) => sizeOf(list),
   }),
-  memberFunction('sort', {
-    parameters: 'list(A)',
-    result: 'list(A)',
-    run: (list) => CelList.of([...listOf(list)].sort(compare)),
-    cost: perItem,
-  }),
+  // With an overload for each type, the result for an untyped list is untyped too. Kubernetes lacks the last
+  // one.
+  ...'int uint double bool duration timestamp string bytes A'.split(' ').map((type) =>
+    memberFunction('sort', {
+      parameters: `list(${type})`,
+      result: `list(${type})`,
+      run: (list) => sorted(listOf(list)),
+      cost: sortCost,
+      work: ([list]) => sizeOf(list),
+    }),
+  ),
   globalFunction('lists.range', {
     parameters: 'int',
     result: 'list(int)',
     run: (count) => range(intOf(count)),
+    cost: ([count]) => allocationCost + (typeof count === 'bigint' ? Math.max(0, Number(count)) : 1),
   }),
 ]
 
@@ -156,19 +205,19 @@ const sets: readonly Overload[] = [
     parameters: 'list(A), list(A)',
     result: 'bool',
     run: (whole, part) => isSubset(listOf(part), listOf(whole)),
-    cost: perPair,
+    cost: perPair(1),
   }),
   globalFunction('sets.equivalent', {
     parameters: 'list(A), list(A)',
     result: 'bool',
     run: (a, b) => isSubset(listOf(a), listOf(b)) && isSubset(listOf(b), listOf(a)),
-    cost: perPair,
+    cost: perPair(2),
   }),
   globalFunction('sets.intersects', {
     parameters: 'list(A), list(A)',
     result: 'bool',
     run: (a, b) => [...listOf(a)].some((item) => isIn(item, listOf(b))),
-    cost: perPair,
+    cost: perPair(1),
   }),
 ]
 

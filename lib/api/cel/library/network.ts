@@ -13,10 +13,12 @@ import {
 } from '../../meta/ip-address.ts'
 import { CelError } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'
-import type { Overload } from '../function-table.ts'
+import type { CallCost, Overload } from '../function-table.ts'
+import { sizeOf, traversal } from '../runtime-cost.ts'
 import { CelList, CelMap, Opaque } from '../values.ts'
 import type { CelValue } from '../values.ts'
-import { contentOf, textOf, traversalCost } from './arguments.ts'
+import { contentOf, succeeds, textOf, traversalCost } from './arguments.ts'
+import { checkRequestUrl, parseUrlParts, queryValues, splitHost, type UrlParts } from './request-url.ts'
 
 class Ip {
   readonly address: IpAddress
@@ -65,28 +67,24 @@ function parseCidr(text: string): Cidr {
   return new Cidr(address, block)
 }
 
-function succeeds(parse: (text: string) => unknown, text: CelValue | undefined): boolean {
-  try {
-    parse(textOf(text))
-    return true
-  } catch (error) {
-    if (error instanceof CelError) return false
-    throw error
-  }
-}
-
 const ipType = 'net.IP'
 const cidrType = 'net.CIDR'
-const ipValue = (address: IpAddress): Opaque => new Opaque(ipType, formatIpAddress(address), new Ip(address))
+const ipValue = (address: IpAddress): Opaque =>
+  new Opaque(ipType, formatIpAddress(address), new Ip(address), { size: address.family === 'IPv4' ? 4 : 16 })
 const cidrValue = (cidr: Cidr): Opaque =>
-  new Opaque(cidrType, `${formatIpAddress(cidr.address)}/${cidr.block.prefixLength}`, cidr)
+  new Opaque(cidrType, `${formatIpAddress(cidr.address)}/${cidr.block.prefixLength}`, cidr, {
+    size: Math.ceil(cidr.block.prefixLength / 8),
+  })
 const addressOf = (value: CelValue | undefined): IpAddress => contentOf(value, Ip).address
 const rangeOf = (value: CelValue | undefined): Cidr => contentOf(value, Cidr)
 
 const unspecified = ['0.0.0.0/32', '::/128'].map(blockOf)
 const loopback = ['127.0.0.0/8', '::1/128'].map(blockOf)
 const linkLocal = ['169.254.0.0/16', 'fe80::/10'].map(blockOf)
-const linkLocalMulticast = ['224.0.0.0/24', 'ff02::/16'].map(blockOf)
+const linkLocalMulticast = [
+  '224.0.0.0/24',
+  ...Array.from('0123456789abcdef', (flags) => `ff${flags}2::/16`),
+].map(blockOf)
 const notGlobal = [
   ...unspecified,
   ...loopback,
@@ -114,7 +112,7 @@ const ips: readonly Overload[] = [
   globalFunction('isIP', {
     parameters: 'string',
     result: 'bool',
-    run: (text) => succeeds(parseIp, text),
+    run: (text) => succeeds(() => parseIp(textOf(text))),
     cost: traversalCost(),
   }),
   globalFunction('ip.isCanonical', {
@@ -141,6 +139,12 @@ function masked({ block }: Cidr): Cidr {
   return new Cidr({ family: block.family, value: block.first }, block)
 }
 
+/** Comparing the prefixes, and parsing the argument if it is declared as a string. */
+const containsIpCost: CallCost = ([range, other], _, [, otherType]) =>
+  traversal(2 * sizeOf(range)) + (otherType?.kind === 'string' ? traversal(sizeOf(other)) : 0)
+const containsCidrCost: CallCost = (args, result, types) =>
+  containsIpCost(args, result, types) + traversal(sizeOf(args[0])) + 1
+
 const cidrs: readonly Overload[] = [
   globalFunction('cidr', {
     parameters: 'string',
@@ -151,28 +155,32 @@ const cidrs: readonly Overload[] = [
   globalFunction('isCIDR', {
     parameters: 'string',
     result: 'bool',
-    run: (text) => succeeds(parseCidr, text),
+    run: (text) => succeeds(() => parseCidr(textOf(text))),
     cost: traversalCost(),
   }),
   memberFunction('containsIP', {
     parameters: `${cidrType}, ${ipType}`,
     result: 'bool',
     run: (range, address) => isInBlock(rangeOf(range).block, addressOf(address)),
+    cost: containsIpCost,
   }),
   memberFunction('containsIP', {
     parameters: `${cidrType}, string`,
     result: 'bool',
     run: (range, address) => isInBlock(rangeOf(range).block, parseIp(textOf(address))),
+    cost: containsIpCost,
   }),
   memberFunction('containsCIDR', {
     parameters: `${cidrType}, ${cidrType}`,
     result: 'bool',
     run: (outer, inner) => containsCidr(rangeOf(outer), rangeOf(inner)),
+    cost: containsCidrCost,
   }),
   memberFunction('containsCIDR', {
     parameters: `${cidrType}, string`,
     result: 'bool',
     run: (outer, inner) => containsCidr(rangeOf(outer), parseCidr(textOf(inner))),
+    cost: containsCidrCost,
   }),
   memberFunction('ip', {
     parameters: cidrType,
@@ -192,78 +200,61 @@ const cidrs: readonly Overload[] = [
 ]
 
 const urlType = 'kubernetes.URL'
-/** A placeholder base for parsing bare paths. It never appears in results. */
-const pathBase = 'http://path'
 
-/** Parses an absolute URL or path, like Go's url.ParseRequestURI. */
-function parseUrl(text: string): URL {
-  const isAbsolute = text.startsWith('/') || /^[a-zA-Z][a-zA-Z0-9+.-]*:/.test(text)
-  if (!isAbsolute || /[\s\u007f]/.test(text) || !URL.canParse(text, pathBase)) {
-    throw new CelError(
-      `URL parse error during conversion from string: parse ${JSON.stringify(text)}: invalid URI for request`,
-    )
+class Url {
+  readonly parts: UrlParts
+  constructor(parts: UrlParts) {
+    this.parts = parts
   }
-  return new URL(text, pathBase)
 }
 
-const urlOf = (value: CelValue | undefined): { readonly text: string; readonly url: URL } => {
-  const url = contentOf(value, URL)
-  return { text: value instanceof Opaque ? value.key : '', url }
+function urlValue(text: string): Opaque {
+  try {
+    checkRequestUrl(text)
+    const parts = parseUrlParts(text)
+    return new Opaque(urlType, JSON.stringify(parts), new Url(parts))
+  } catch (error) {
+    if (error instanceof CelError)
+      throw new CelError(`URL parse error during conversion from string: ${error.message}`)
+    throw error
+  }
 }
 
-/** Extracts the port from the source, because `URL` drops an explicit default port. */
-function portText(text: string): string {
-  return /^[^/]*\/\/[^/?#]*:(\d+)(?:[/?#]|$)/.exec(text)?.[1] ?? ''
-}
-
-function queryOf(url: URL): CelMap {
-  const values = new Map<string, string[]>()
-  for (const [key, value] of url.searchParams) values.set(key, [...(values.get(key) ?? []), value])
-  return CelMap.of(new Map(Array.from(values, ([key, list]) => [key, CelList.of(list)])))
-}
-
-const urlParts: readonly (readonly [string, (url: URL, text: string) => string])[] = [
-  ['getScheme', (url, text) => (text.startsWith('/') ? '' : url.protocol.slice(0, -1))],
-  [
-    'getHost',
-    (url, text) => {
-      if (text.startsWith('/')) return ''
-      const port = portText(text)
-      return port === '' ? url.hostname : `${url.hostname}:${port}`
-    },
-  ],
-  ['getHostname', (url, text) => (text.startsWith('/') ? '' : url.hostname.replace(/^\[(.*)\]$/, '$1'))],
-  ['getPort', (_, text) => portText(text)],
-  ['getEscapedPath', (url, text) => (/^[^/]*\/\/[^/]*$/.test(text) ? '' : url.pathname)],
+const urlGetters: readonly (readonly [string, (parts: UrlParts) => string])[] = [
+  ['getScheme', ({ scheme }) => scheme],
+  ['getHost', ({ host }) => host],
+  ['getHostname', ({ host }) => splitHost(host).hostname],
+  ['getPort', ({ host }) => splitHost(host).port],
+  ['getEscapedPath', ({ escapedPath }) => escapedPath],
 ]
 
 const urls: readonly Overload[] = [
   globalFunction('url', {
     parameters: 'string',
     result: urlType,
-    run: (text) => new Opaque(urlType, textOf(text), parseUrl(textOf(text))),
+    run: (text) => urlValue(textOf(text)),
     cost: traversalCost(),
   }),
   globalFunction('isURL', {
     parameters: 'string',
     result: 'bool',
-    run: (text) => succeeds(parseUrl, text),
-    cost: traversalCost(),
+    run: (text) => succeeds(() => checkRequestUrl(textOf(text))),
+    work: traversalCost(),
   }),
-  ...urlParts.map(([name, read]) =>
+  ...urlGetters.map(([name, read]) =>
     memberFunction(name, {
       parameters: urlType,
       result: 'string',
-      run: (value) => {
-        const { url, text } = urlOf(value)
-        return read(url, text)
-      },
+      run: (value) => read(contentOf(value, Url).parts),
     }),
   ),
   memberFunction('getQuery', {
     parameters: urlType,
     result: 'map(string, list(string))',
-    run: (value) => queryOf(urlOf(value).url),
+    run: (value) => {
+      const query = queryValues(contentOf(value, Url).parts)
+      return CelMap.of(new Map(Array.from(query, ([key, list]) => [key, CelList.of(list)])))
+    },
   }),
 ]
 

@@ -7,6 +7,7 @@ import { RE2JS, RE2JSException } from 're2js'
 import { CelError } from '../errors.ts'
 import { memberFunction } from '../function-table.ts'
 import type { CallCost, Overload } from '../function-table.ts'
+import { sizeOf, traversal } from '../runtime-cost.ts'
 import { CelList } from '../values.ts'
 import type { CelValue } from '../values.ts'
 import { intOf, textOf } from './arguments.ts'
@@ -38,12 +39,19 @@ export function matches(text: CelValue | undefined, pattern: CelValue | undefine
 
 /** Proportional to string length times pattern size, assuming four characters per pattern element. */
 export const regexCost: CallCost = ([text, pattern]) =>
-  Math.ceil((1 + textOf(text).length) * 0.1) * Math.ceil(textOf(pattern).length * 0.25)
+  traversal(1 + sizeOf(text)) * Math.ceil(sizeOf(pattern) / 4)
 
+/** As in Go, an empty match does not count directly after another match, or inside a character. */
 function findAll(text: string, pattern: string, max: number): readonly string[] {
   const matcher = compilePattern(pattern).matcher(text)
   const found: string[] = []
-  while ((max < 0 || found.length < max) && matcher.find()) found.push(matcher.group() ?? '')
+  let previousEnd = -1
+  while ((max < 0 || found.length < max) && matcher.find()) {
+    const end = matcher.end()
+    const isInsideCharacter = /[\udc00-\udfff]/.test(text.charAt(end))
+    if (end !== previousEnd && !isInsideCharacter) found.push(matcher.group() ?? '')
+    previousEnd = end
+  }
   return found
 }
 

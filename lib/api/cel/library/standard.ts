@@ -6,17 +6,17 @@
  */
 import { CelError, noSuchOverload } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'
-import type { Overload } from '../function-table.ts'
+import type { CallCost, Overload } from '../function-table.ts'
 import { checkedDuration, checkedInt, checkedTimestamp, checkedUint, runtimeTypeName } from '../operations.ts'
+import { codePointCount, sizeOf, traversal } from '../runtime-cost.ts'
 import * as time from '../time.ts'
 import { CelList, CelMap, Optional, TypeValue, Uint } from '../values.ts'
 import type { CelValue } from '../values.ts'
 import { matches, regexCost } from './regex.ts'
-import { listOf, textOf } from './arguments.ts'
+import { listOf, textOf, traversalCost } from './arguments.ts'
 
 function size(value: CelValue | undefined): bigint {
-  if (typeof value === 'string')
-    return BigInt(/[\ud800-\udfff]/.test(value) ? Array.from(value).length : value.length)
+  if (typeof value === 'string') return BigInt(codePointCount(value))
   if (value instanceof Uint8Array) return BigInt(value.length)
   if (value instanceof CelList || value instanceof CelMap) return BigInt(value.size)
   throw noSuchOverload()
@@ -30,7 +30,7 @@ const sizes: readonly Overload[] = ['string', 'bytes', 'list(A)', 'map(A, B)'].f
 function toInt(value: CelValue | undefined): bigint {
   if (typeof value === 'bigint') return value
   if (value instanceof Uint) return checkedInt(value.value)
-  if (value instanceof time.Timestamp) return value.nanos / 1_000_000_000n
+  if (value instanceof time.Timestamp) return value.seconds
   if (value instanceof time.Duration) return value.nanos
   if (typeof value === 'number') {
     // The negated comparison also rejects NaN.
@@ -49,30 +49,47 @@ function parseFailure(call: string, text: string): CelError {
 function toUint(value: CelValue | undefined): Uint {
   if (value instanceof Uint) return value
   if (typeof value === 'string' && !/^\d+$/.test(value)) throw parseFailure('ParseUint', value)
-  return checkedUint(typeof value === 'string' ? BigInt(value) : toInt(value))
+  if (typeof value !== 'number') return checkedUint(typeof value === 'string' ? BigInt(value) : toInt(value))
+  if (!(value >= 0 && value < 2 ** 64)) throw new CelError('unsigned integer overflow')
+  return new Uint(BigInt(Math.trunc(value)))
 }
 
-const floatShape = /^[+-]?((\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?|inf(inity)?|nan)$/i
+const floatShape = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i
+const hexFloatShape = /^([+-]?)0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?p([+-]?\d+)$/i
 
 function toDouble(value: CelValue | undefined): number {
   if (typeof value === 'number') return value
   if (typeof value === 'bigint') return Number(value)
   if (value instanceof Uint) return Number(value.value)
-  const text = textOf(value)
-  if (!floatShape.test(text)) throw parseFailure('ParseFloat', text)
-  const lower = text.toLowerCase()
-  if (lower.includes('inf')) return lower.startsWith('-') ? -Infinity : Infinity
-  return Number(text)
+  return parseDouble(textOf(value))
+}
+
+/** Go's ParseFloat, which allows an underscore between digits. */
+function parseDouble(text: string): number {
+  if (/^[+-]?inf(inity)?$/i.test(text)) return text.startsWith('-') ? -Infinity : Infinity
+  if (/^nan$/i.test(text)) return Number.NaN
+  const plain = text.replace(/(?<=\d)_(?=\d)/g, '')
+  const [, sign, whole, fraction = '', exponent] = hexFloatShape.exec(plain) ?? []
+  if (whole === undefined && !floatShape.test(plain)) throw parseFailure('ParseFloat', text)
+  const number =
+    whole === undefined
+      ? Number(plain)
+      : (sign === '-' ? -1 : 1) *
+        Number.parseInt(whole + fraction, 16) *
+        2 ** (Number(exponent) - 4 * fraction.length)
+  if (!Number.isFinite(number))
+    throw new CelError(`strconv.ParseFloat: parsing ${JSON.stringify(text)}: value out of range`)
+  return number
 }
 
 /** Formats a double like Go's `%g`, with the fewest digits needed. */
-export function doubleText(value: number): string {
+function doubleText(value: number): string {
   if (Number.isNaN(value)) return 'NaN'
   if (!Number.isFinite(value)) return value > 0 ? '+Inf' : '-Inf'
-  if (value !== 0 && (Math.abs(value) >= 1e21 || Math.abs(value) < 1e-4)) {
+  if (value !== 0 && (Math.abs(value) >= 1e6 || Math.abs(value) < 1e-4)) {
     return value.toExponential().replace(/e([+-])(\d)$/, 'e$10$2')
   }
-  return String(value)
+  return Object.is(value, -0) ? '-0' : String(value)
 }
 
 /** `string(x)`. */
@@ -85,7 +102,7 @@ export function toText(value: CelValue | undefined): string {
   if (value instanceof TypeValue) return value.name
   if (!(value instanceof Uint8Array)) return textOf(value)
   try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(value)
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(value)
   } catch (error) {
     if (error instanceof TypeError) throw new CelError('invalid UTF-8 in bytes, cannot convert to string')
     throw error
@@ -105,12 +122,13 @@ function toTimestamp(value: CelValue | undefined): time.Timestamp {
   if (typeof value === 'bigint') return checkedTimestamp(value * 1_000_000_000n)
   const parsed = time.parseTimestamp(textOf(value))
   if (parsed === undefined) throw new CelError(`invalid timestamp ${JSON.stringify(value)}`)
-  return checkedTimestamp(parsed.nanos)
+  return checkedTimestamp(parsed.nanos, parsed.offsetMinutes)
 }
 
 function toDuration(value: CelValue | undefined): time.Duration {
   if (value instanceof time.Duration) return value
-  if (typeof value === 'bigint') return new time.Duration(value)
+  if (typeof value === 'bigint')
+    throw new CelError("type conversion error from 'int' to 'google.protobuf.Duration'")
   const parsed = time.parseDuration(textOf(value))
   if (parsed === undefined) throw new CelError(`time: invalid duration ${JSON.stringify(value)}`)
   return checkedDuration(parsed.nanos)
@@ -119,6 +137,15 @@ function toDuration(value: CelValue | undefined): time.Duration {
 interface Conversion {
   readonly from: readonly string[]
   readonly run: (value: CelValue | undefined) => CelValue
+  readonly cost?: CallCost
+}
+
+/**
+ * A conversion between strings and bytes reads its argument, but is charged for that only if its type is
+ * known.
+ */
+function recodingCost(from: string): CallCost {
+  return ([value], _, [type]) => (type?.kind === from ? traversal(sizeOf(value)) : 1)
 }
 
 const conversions: readonly (readonly [string, string, Conversion])[] = [
@@ -132,6 +159,7 @@ const conversions: readonly (readonly [string, string, Conversion])[] = [
     {
       from: ['string', 'bool', 'int', 'uint', 'double', 'bytes', 'timestamp', 'duration', 'type'],
       run: toText,
+      cost: recodingCost('bytes'),
     },
   ],
   [
@@ -140,6 +168,7 @@ const conversions: readonly (readonly [string, string, Conversion])[] = [
     {
       from: ['bytes', 'string'],
       run: (value) => (value instanceof Uint8Array ? value : new TextEncoder().encode(textOf(value))),
+      cost: recodingCost('string'),
     },
   ],
   ['timestamp', 'timestamp', { from: ['timestamp', 'string', 'int'], run: toTimestamp }],
@@ -151,21 +180,22 @@ const stringTests: readonly Overload[] = [
     parameters: 'string, string',
     result: 'bool',
     run: (text, prefix) => textOf(text).startsWith(textOf(prefix)),
+    cost: traversalCost(),
   }),
   memberFunction('endsWith', {
     parameters: 'string, string',
     result: 'bool',
     run: (text, suffix) => textOf(text).endsWith(textOf(suffix)),
+    cost: traversalCost(),
   }),
   memberFunction('contains', {
     parameters: 'string, string',
     result: 'bool',
     run: (text, part) => textOf(text).includes(textOf(part)),
-    cost: ([text, part]) =>
-      Math.max(1, Math.ceil(textOf(text).length * 0.1) * Math.ceil(textOf(part).length * 0.1)),
+    cost: ([text, part]) => traversal(sizeOf(text)) * traversal(sizeOf(part)),
   }),
   memberFunction('matches', { parameters: 'string, string', result: 'bool', run: matches, cost: regexCost }),
-  globalFunction('matches', { parameters: 'string, string', result: 'bool', run: matches, cost: regexCost }),
+  globalFunction('matches', { parameters: 'string, string', result: 'bool', run: matches, work: regexCost }),
 ]
 
 const timeGetters: readonly (readonly [string, time.TimePart, number])[] = [
@@ -211,19 +241,18 @@ function optionalOf(value: CelValue | undefined): Optional {
   throw noSuchOverload()
 }
 
+/** The zero of timestamps is the start of the year 1. */
+const zeroTimestampSeconds = -62_135_596_800n
+
+/** In Kubernetes, a list or map that has a schema is never zero. */
 function isZero(value: CelValue | undefined): boolean {
-  if (
-    value === undefined ||
-    value === null ||
-    value === false ||
-    value === '' ||
-    value === 0 ||
-    value === 0n
-  ) {
-    return true
-  }
+  if ((value instanceof CelList || value instanceof CelMap) && value.type !== undefined) return false
   if (value instanceof Uint) return value.value === 0n
-  return (value instanceof CelList || value instanceof CelMap) && value.size === 0
+  if (value instanceof time.Duration) return value.nanos === 0n
+  if (value instanceof time.Timestamp) return value.nanos === zeroTimestampSeconds * 1_000_000_000n
+  if (value instanceof CelList || value instanceof CelMap || value instanceof Uint8Array)
+    return sizeOf(value) === 0
+  return !value && !Number.isNaN(value)
 }
 
 const unwrapping = {
@@ -277,6 +306,7 @@ const optionals: readonly Overload[] = [
       return value
     },
   }),
+  // The evaluator calls neither of these two, because it evaluates the alternative only if that is needed.
   memberFunction('or', {
     parameters: 'optional_type(A), optional_type(A)',
     result: 'optional_type(A)',
@@ -291,8 +321,8 @@ const optionals: readonly Overload[] = [
 
 export const standardLibrary: readonly Overload[] = [
   ...sizes,
-  ...conversions.flatMap(([name, result, { from, run }]) =>
-    from.map((parameters) => globalFunction(name, { parameters, result, run })),
+  ...conversions.flatMap(([name, result, { from, ...rest }]) =>
+    from.map((parameters) => globalFunction(name, { parameters, result, ...rest })),
   ),
   globalFunction('type', {
     parameters: 'A',
