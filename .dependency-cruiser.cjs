@@ -117,7 +117,7 @@ module.exports = {
     { name: 'node-apis-only-in-platform', severity: 'error', comment: 'Use platform/ for sockets, files, processes and other Node APIs.', from: { pathNot: `^(lib/platform|cluster/library(?!/simulated)|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(real|controller-test)|test)/|^harness/sim/search/patch\\.ts$|${test}` }, to: { dependencyTypes: ['core'] } },
     { name: 'libraries-behind-platform', severity: 'error', comment: 'ws and level are reached through platform/ and store/backend/level.', from: { pathNot: `^(lib/platform|store/backend/level|test/bench)/|${test}` }, to: { path: 'node_modules/(ws|level|classic-level)/' } },
     { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(lib/platform/sim|lib/client/model|raft/model|store/model|cluster/library|harness|test|tools)/|${test}` }, to: { path: simulated } },
-    { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(lib/platform|lib/component|cluster(?!/dashboard)|cli|tools|harness|test|bin)/|${startup}|${test}` }, to: { path: '^lib/platform/node/' } },
+    { name: 'real-platform-only-in-entry-points', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(lib/platform|lib/component|cluster(?!/dashboard)|cli|tools|harness|test|bin)/|^raft/example\\.ts$|${startup}|${test}` }, to: { path: '^lib/platform/node/' } },
   ],
   options: {
     doNotFollow: { path: 'node_modules' },

@@ -34,7 +34,7 @@ interface LineRule {
 const inProduction = (source: Source): boolean => !source.isTest && !source.isGenerated
 const abovePlatform = (source: Source): boolean =>
   inProduction(source) &&
-  !/^(lib\/platform|tools|test\/(bench|conformance|containerd|power-cuts|processes|planted|tlc)|harness\/real|harness\/sim\/(main|worker|search\/patch)\.ts)/.test(
+  !/^(lib\/platform|raft\/example\.ts|tools|test\/(bench|conformance|containerd|power-cuts|processes|planted|tlc)|harness\/real|harness\/sim\/(main|worker|search\/patch)\.ts)/.test(
     source.path,
   )
 
