@@ -5,7 +5,7 @@
 import { nodes } from '../lib/api/core/node.ts'
 import { asKind } from '../lib/api/meta/as-kind.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../lib/api/meta/ip-address.ts'
-import type { Node } from '../lib/api/types.ts'
+import type { Node } from '../lib/api/persisted.ts'
 import { isDefined } from '../lib/platform/narrowing.ts'
 import { findObject, type Lookup, listObjectsOf } from './admission/lookup.ts'
 
@@ -18,7 +18,7 @@ export async function isSimulatedAddress(
   if (node !== undefined) return isSimulated(asKind('Node', node))
   const address = parseIpAddress(host)
   return (await simulatedNodes(lookup))
-    .map(({ spec }) => parseIpBlock(spec?.podCIDR ?? ''))
+    .map(({ spec }) => parseIpBlock(spec.podCIDR ?? ''))
     .filter(isDefined)
     .some((block) => address !== undefined && isInBlock(block, address))
 }
@@ -28,5 +28,5 @@ export async function simulatedNodes(lookup: Lookup): Promise<readonly Node[]> {
 }
 
 function isSimulated({ status }: Node): boolean {
-  return status?.nodeInfo?.containerRuntimeVersion?.startsWith('simulated://') ?? false
+  return status.nodeInfo?.containerRuntimeVersion?.startsWith('simulated://') ?? false
 }

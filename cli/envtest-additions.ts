@@ -115,5 +115,5 @@ function waitUntil(clock: Clock, what: string, isReady: () => Promise<boolean> |
 async function isUsable(client: ApiClient, nodeCount: number): Promise<boolean> {
   const accounts = await client.resource(serviceAccounts, 'default').list()
   const { items } = await client.resource(nodes).list()
-  return accounts.items.length > 0 && items.filter(({ spec }) => !spec?.taints?.length).length >= nodeCount
+  return accounts.items.length > 0 && items.filter(({ spec }) => !spec.taints?.length).length >= nodeCount
 }

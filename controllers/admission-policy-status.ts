@@ -25,7 +25,7 @@ export function typesOf(
   policy: ValidatingAdmissionPolicy,
   definitions: readonly CustomResourceDefinition[],
 ): readonly ResourceType[] {
-  return namedResources(policy.spec ?? {})
+  return namedResources(policy.spec)
     .map((named) => {
       const builtIn = findKind(named.group, named.version, named.resource)
       if (builtIn !== undefined) {
@@ -49,7 +49,7 @@ export function policyStatus(
   policy: ValidatingAdmissionPolicy,
   definitions: readonly CustomResourceDefinition[],
 ): ValidatingAdmissionPolicyStatus | undefined {
-  const { generation = 1 } = policy.metadata ?? {}
+  const { generation = 1 } = policy.metadata
   if ((policy.status?.observedGeneration ?? 0) >= generation) return undefined
   const expressionWarnings = typeWarnings(policy, typesOf(policy, definitions))
   return {

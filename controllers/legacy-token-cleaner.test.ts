@@ -1,16 +1,16 @@
 import t from 'tap'
 import { formatTime } from '../lib/api/meta/time.ts'
-import type { Secret, ServiceAccount } from '../lib/api/persisted.ts'
-import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
+import type { Secret, ServiceAccount, Unsaved } from '../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { invalidSinceLabel, lastUsedLabel, planToken, unusedMs } from './legacy-token-cleaner.ts'
 import { epochMs, podOf } from './testing/objects.ts'
 
-const account: ServiceAccount = {
+const account: ServiceAccount = persisted<Unsaved<ServiceAccount>>({
   apiVersion: 'v1',
   kind: 'ServiceAccount',
   metadata: persistedMeta({ name: 'default', namespace: 'default', uid: 'uid-sa' }),
   secrets: [{ name: 'token' }],
-}
+})
 
 function tokenWith(labels: Readonly<Record<string, string>> = {}): Secret {
   const annotations = { 'kubernetes.io/service-account.uid': 'uid-sa' }
@@ -20,7 +20,12 @@ function tokenWith(labels: Readonly<Record<string, string>> = {}): Secret {
     annotations,
     labels,
   })
-  return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'kubernetes.io/service-account-token' }
+  return persisted<Unsaved<Secret>>({
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata,
+    type: 'kubernetes.io/service-account-token',
+  })
 }
 
 t.test('a token that is unused for a year is invalidated, and deleted a year later', (t) => {

@@ -47,7 +47,7 @@ export function planToken({ secret, account, pods, nowMs }: ObservedToken): 'kee
   const lastUsed = labels?.[lastUsedLabel]
   const isUsed = lastUsed !== undefined && !isOld(endOfDay(lastUsed))
   const isMounted = pods.some(({ spec }) =>
-    spec?.volumes?.some((volume) => volume.secret?.secretName === name),
+    spec.volumes?.some((volume) => volume.secret?.secretName === name),
   )
   if (!isAutomatic || isUsed || isMounted || !isOld(parseTime(creationTimestamp))) return 'keep'
   const invalidSince = labels?.[invalidSinceLabel]

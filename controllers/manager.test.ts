@@ -7,8 +7,9 @@ import { nodes } from '../lib/api/core/node.ts'
 import { pods } from '../lib/api/core/pod.ts'
 import { services } from '../lib/api/core/service.ts'
 import { conflict, serviceUnavailable } from '../lib/api/meta/status.ts'
-import type { Deployment, Job } from '../lib/api/persisted.ts'
-import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
+import type { Deployment, Job, Unsaved } from '../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../lib/api/testing/persisted-meta.ts'
+import type { DeploymentSpec } from '../lib/api/types.ts'
 import { seededRandom } from '../lib/platform/random.ts'
 import { controllers } from './catalog.ts'
 import { chooseControllers } from './manager.ts'
@@ -20,20 +21,18 @@ t.setTimeout(240_000)
 
 const web = { namespace: 'default', name: 'web' }
 
-function changeSpec(world: ClusterWorld, change: Partial<Deployment['spec']>): void {
+function changeSpec(world: ClusterWorld, change: Partial<DeploymentSpec>): void {
   world.api.change(deployments, web.namespace, web.name, (deployment) => {
     const generation = (deployment.metadata.generation ?? 1) + 1
-    return trustedSpec(
-      { ...deployment, metadata: persistedMeta({ ...deployment.metadata, generation }) },
-      change,
-    )
+    return withSpec({ ...deployment, metadata: { ...deployment.metadata, generation } }, change)
   })
 }
 
-function trustedSpec(deployment: Deployment, change: Partial<Deployment['spec']>): Deployment {
-  const { spec } = deployment
-  if (!spec) throw new Error('no spec')
-  return { ...deployment, spec: { ...spec, ...change } }
+function withSpec(deployment: Unsaved<Deployment>, change: Partial<DeploymentSpec>): Deployment {
+  return persisted<Unsaved<Deployment>>({
+    ...deployment,
+    spec: { selector: {}, template: {}, ...deployment.spec, ...change },
+  })
 }
 
 const imageTemplate = (image: string) => ({
@@ -44,7 +43,7 @@ const imageTemplate = (image: string) => ({
 function isRolledOut(world: ClusterWorld, replicas: number, image: string): boolean {
   const deployment = world.api.get(deployments, web.namespace, web.name)
   const { status, metadata } = deployment ?? {}
-  const running = world.activePods().filter(({ spec }) => spec?.containers[0]?.image === image)
+  const running = world.activePods().filter(({ spec }) => spec.containers[0]?.image === image)
   return (
     running.length === replicas &&
     world.activePods().length === replicas &&
@@ -104,16 +103,16 @@ for (const seed of [31n, 32n, 33n, 34n]) {
     }
     isFaulty = false
     const { replicas = 0, template } = world.api.get(deployments, web.namespace, web.name)?.spec ?? {}
-    const image = template?.spec?.containers[0]?.image ?? ''
+    const image = template?.spec.containers[0]?.image ?? ''
     await world.until(() => isRolledOut(world, replicas, image), 'the last state', 120_000)
-    const owned = world.api.all(replicaSets).filter(({ spec }) => (spec?.replicas ?? 0) > 0)
+    const owned = world.api.all(replicaSets).filter(({ spec }) => spec.replicas > 0)
     t.ok(owned.length <= 1)
     t.same(world.violations, [])
   })
 }
 
 function jobOf(name: string, spec: Partial<Job['spec']>): Job {
-  return {
+  return persisted<Unsaved<Job>>({
     apiVersion: 'batch/v1',
     kind: 'Job',
     metadata: persistedMeta({ name, namespace: 'default', uid: `uid-${name}` }),
@@ -125,11 +124,11 @@ function jobOf(name: string, spec: Partial<Job['spec']>): Job {
       template: { spec: { restartPolicy: 'Never', containers: [{ name: 'c', image: 'x' }] } },
       ...spec,
     },
-  }
+  })
 }
 
 const isDone = (world: ClusterWorld, name: string, type: string) =>
-  world.api.get(jobs, 'default', name)?.status?.conditions?.some((each) => each.type === type) ?? false
+  world.api.get(jobs, 'default', name)?.status.conditions?.some((each) => each.type === type) ?? false
 
 t.test('every pod of a job is counted exactly once though the leader dies in between', async (t) => {
   const world = await ClusterWorld.start(3n, { managers: 2 })
@@ -160,14 +159,14 @@ t.test('every pod of a job is counted exactly once though the leader dies in bet
 
 t.test('an Indexed Job runs each index once, and a failing Job stops at its backoff limit', async (t) => {
   const world = await ClusterWorld.start(4n)
-  world.outcomeOf = ({ metadata }) => (metadata.name?.startsWith('bad') ? 'Failed' : 'Succeeded')
+  world.outcomeOf = ({ metadata }) => (metadata.name.startsWith('bad') ? 'Failed' : 'Succeeded')
   world.createJob(jobOf('indexed', { completions: 5, parallelism: 3, completionMode: 'Indexed' }))
   world.createJob(jobOf('bad', { backoffLimit: 2 }))
   await world.until(() => isDone(world, 'indexed', 'Complete'), 'the indexed job')
-  t.equal(world.api.get(jobs, 'default', 'indexed')?.status?.completedIndexes, '0-4')
+  t.equal(world.api.get(jobs, 'default', 'indexed')?.status.completedIndexes, '0-4')
   await world.until(() => isDone(world, 'bad', 'Failed'), 'the failed job', 180_000)
   t.match(world.api.get(jobs, 'default', 'bad')?.status, { failed: 3 })
-  t.equal(world.api.all(pods).filter(({ metadata }) => metadata.name?.startsWith('bad')).length, 3)
+  t.equal(world.api.all(pods).filter(({ metadata }) => metadata.name.startsWith('bad')).length, 3)
 })
 
 t.test('an unresponsive node is tainted and its pods are replaced elsewhere', async (t) => {
@@ -178,11 +177,11 @@ t.test('an unresponsive node is tainted and its pods are replaced elsewhere', as
   const isUnreachable = () =>
     world.api
       .get(nodes, undefined, 'n1')
-      ?.spec?.taints?.some(({ key, effect }) => key.endsWith('/unreachable') && effect === 'NoExecute') ??
+      ?.spec.taints?.some(({ key, effect }) => key.endsWith('/unreachable') && effect === 'NoExecute') ??
     false
   await world.until(isUnreachable, 'the taint', 90_000)
   await world.until(
-    () => world.activePods().filter(({ spec }) => spec?.nodeName !== 'n1').length === 6,
+    () => world.activePods().filter(({ spec }) => spec.nodeName !== 'n1').length === 6,
     'replacements, after the default toleration of five minutes',
     360_000,
   )
@@ -246,7 +245,7 @@ t.test('no pod is evicted after the manager was partitioned for a minute', async
   await world.until(() => world.managers[0]?.manager.status().running === true, 'the manager to run again')
   await world.run(120_000)
   t.same(uids(), before)
-  const taints = world.api.all(nodes).flatMap(({ spec }) => spec?.taints ?? [])
+  const taints = world.api.all(nodes).flatMap(({ spec }) => spec.taints ?? [])
   t.same(
     taints.filter(({ effect }) => effect === 'NoExecute'),
     [],
@@ -274,6 +273,6 @@ t.test('a ReplicaSet name collision leads to a new hash', async (t) => {
   })
   world.createDeployment(deploymentOf('web'))
   await world.until(() => isRolledOut(world, 3, 'web:1'), 'the rollout despite the foreign ReplicaSet')
-  t.equal(world.api.get(deployments, web.namespace, web.name)?.status?.collisionCount, 1)
-  t.equal(world.api.get(replicaSets, 'default', name)?.spec?.replicas, 0)
+  t.equal(world.api.get(deployments, web.namespace, web.name)?.status.collisionCount, 1)
+  t.equal(world.api.get(replicaSets, 'default', name)?.spec.replicas, 0)
 })

@@ -61,7 +61,7 @@ t.test('pods are deleted first, then other content, then the namespace', async (
     metadata: { ...namespace.metadata, deletionTimestamp: '2026-01-01T00:00:00Z' },
   }))
   const isHeld = () =>
-    findCondition(api.get(namespaces, undefined, 'team')?.status?.conditions, 'NamespaceFinalizersRemaining')
+    findCondition(api.get(namespaces, undefined, 'team')?.status.conditions, 'NamespaceFinalizersRemaining')
       ?.status === 'True'
   await world.until(isHeld, 'the condition about the pod')
   t.ok(api.get(configMaps, 'team', 'a'), 'the ConfigMap outlives the pod')

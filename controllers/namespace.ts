@@ -138,7 +138,7 @@ export const namespaceController: Controller = {
     setup.reconcileEach(namespaces, {
       name: 'namespace',
       when: ({ metadata, spec }) =>
-        metadata.deletionTimestamp !== undefined && spec?.finalizers?.includes(namespaceFinalizer) === true,
+        metadata.deletionTimestamp !== undefined && spec.finalizers?.includes(namespaceFinalizer) === true,
       workers: 10,
       reconcile,
     })
@@ -154,7 +154,7 @@ async function reconcile(context: ControllerContext, namespace: Namespace): Prom
   const remains = await deleteContent(confirmed, name)
   const conditions = namespaceConditions(namespace, remains, context.now())
   let latest = namespace
-  if (!deepEqual(conditions, namespace.status?.conditions)) {
+  if (!deepEqual(conditions, namespace.status.conditions)) {
     const status = { ...namespace.status, phase: 'Terminating', conditions }
     latest = await confirmed.client.resource(namespaces).updateStatus({ ...namespace, status })
   }
@@ -232,9 +232,7 @@ async function deleteCollection<T extends ApiObject>(
 
 /** Removes the finalizer, after which the apiserver deletes the namespace. */
 async function finalize(context: ConfirmedContext, namespace: Namespace): Promise<void> {
-  const finalizers = (namespace.spec?.finalizers ?? []).filter(
-    (finalizer) => finalizer !== namespaceFinalizer,
-  )
+  const finalizers = (namespace.spec.finalizers ?? []).filter((finalizer) => finalizer !== namespaceFinalizer)
   const body = { ...namespace, spec: { ...namespace.spec, finalizers } }
   const resource = context.client.resource(namespaces)
   const finalized = await ignoreNotFound(

@@ -71,7 +71,7 @@ export const nodeIpamController: Controller = {
     const offered: Offers = new Map()
     setup.reconcileEach(nodes, {
       name: 'node-ipam',
-      when: ({ spec }) => !spec?.podCIDR,
+      when: ({ spec }) => !spec.podCIDR,
       workers: 1,
       reconcile: (context, node) => assign(context, { pools, offered }, node),
     })
@@ -86,7 +86,7 @@ async function assign(
   { pools, offered }: { readonly pools: readonly Pool[]; readonly offered: Offers },
   node: Node,
 ): Promise<void> {
-  const rangesOf = ({ spec }: Node) => spec?.podCIDRs ?? spec?.podCIDR ?? []
+  const rangesOf = ({ spec }: Node) => spec.podCIDRs ?? spec.podCIDR ?? []
   const all = context.read(nodes).only(rangesOf).list()
   const resource = context.confirm()?.client.resource(nodes)
   if (!resource) return

@@ -44,9 +44,9 @@ export interface PodGcPlan {
 /** Selects the pods to delete. Pure. */
 export function planPodGc(observed: ObservedPods): PodGcPlan {
   const { pods, isNodeGone, shutDownNodes } = observed
-  const orphaned = pods.filter((pod) => isPodScheduled(pod) && isNodeGone(pod.spec?.nodeName ?? ''))
+  const orphaned = pods.filter((pod) => isPodScheduled(pod) && isNodeGone(pod.spec.nodeName ?? ''))
   const abandoned = pods.filter(
-    (pod) => isPodTerminating(pod) && (!isPodScheduled(pod) || shutDownNodes.has(pod.spec?.nodeName ?? '')),
+    (pod) => isPodTerminating(pod) && (!isPodScheduled(pod) || shutDownNodes.has(pod.spec.nodeName ?? '')),
   )
   const ended = pods.filter((pod) => isPodTerminal(pod) && !isPodTerminating(pod) && !orphaned.includes(pod))
   const created = (pod: Pod) => parseTime(pod.metadata.creationTimestamp) ?? 0
@@ -93,7 +93,7 @@ const noMissingNodes = (): Map<string, number> => new Map()
 function findGoneNodes(context: ControllerContext, pods: readonly Pod[]): ReadonlySet<string> {
   const nowMs = context.platform.clock.monotonicMs()
   const sinceMs = context.memory(noMissingNodes)
-  const missing = new Set(pods.filter(isPodScheduled).map(({ spec }) => spec?.nodeName ?? ''))
+  const missing = new Set(pods.filter(isPodScheduled).map(({ spec }) => spec.nodeName ?? ''))
   for (const { metadata } of context.read(nodes).list()) missing.delete(metadata.name)
   for (const name of sinceMs.keys()) if (!missing.has(name)) sinceMs.delete(name)
   for (const name of missing) if (!sinceMs.has(name)) sinceMs.set(name, nowMs)

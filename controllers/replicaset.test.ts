@@ -3,8 +3,8 @@ import t from 'tap'
 import { replicaSets } from '../lib/api/apps/replica-set.ts'
 import { pods } from '../lib/api/core/pod.ts'
 import { forbidden, namespaceTerminating, timeout } from '../lib/api/meta/status.ts'
-import type { ReplicaSet } from '../lib/api/persisted.ts'
-import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
+import type { ReplicaSet, Unsaved } from '../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { runs } from '../lib/platform/testing/runs.ts'
 import { uncertainGraceMs } from './framework/pod-control.ts'
 import { planReplicaSet, replicaSetStatus } from './replicaset.ts'
@@ -15,7 +15,7 @@ const now = '2026-01-01T00:00:00Z'
 
 function setOf(replicas: number, more: Partial<NonNullable<ReplicaSet['spec']>> = {}): ReplicaSet {
   const labels = { app: 'web' }
-  return {
+  return persisted<Unsaved<ReplicaSet>>({
     apiVersion: 'apps/v1',
     kind: 'ReplicaSet',
     metadata: persistedMeta({ name: 'web', namespace: 'default', generation: 3 }),
@@ -25,7 +25,7 @@ function setOf(replicas: number, more: Partial<NonNullable<ReplicaSet['spec']>> 
       template: { metadata: { labels }, spec: { containers: [{ name: 'c', image: 'web:1' }] } },
       ...more,
     },
-  }
+  })
 }
 
 const podsOf = (count: number) =>
@@ -100,7 +100,7 @@ t.test(
       return { type: 'refuse', error: forbidden(target.kind, '', 'exceeded quota') }
     }
     world.api.set(replicaSets, setOf(20))
-    const condition = () => world.api.get(replicaSets, 'default', 'web')?.status?.conditions?.[0]?.reason
+    const condition = () => world.api.get(replicaSets, 'default', 'web')?.status.conditions?.[0]?.reason
     await world.until(() => condition() === 'FailedCreate', 'the condition')
     await world.run(2000)
     t.ok(attempts < 15, `${attempts} requests`)
@@ -122,7 +122,7 @@ t.test(
       return { type: 'refuse', error }
     }
     const current = () => world.api.get(replicaSets, 'default', 'web')
-    const failure = () => current()?.status?.conditions?.[0]?.message
+    const failure = () => current()?.status.conditions?.[0]?.message
     world.api.set(replicaSets, setOf(1))
     await world.until(() => attempts === 4, 'two grace periods')
     t.match(failure(), /exceeded quota/)

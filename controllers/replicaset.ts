@@ -53,7 +53,7 @@ export type ReplicaSetAction =
 export function planReplicaSet(observed: ObservedReplicaSet): ReplicaSetAction {
   const { replicaSet, pods, siblings, nowMs } = observed
   if (replicaSet.metadata.deletionTimestamp !== undefined) return { type: 'none' }
-  const missing = (replicaSet.spec?.replicas ?? 1) - pods.length
+  const missing = replicaSet.spec.replicas - pods.length
   if (missing > 0) return { type: 'create', count: Math.min(missing, podBurstMax) }
   if (missing === 0) return { type: 'none' }
   const count = Math.min(-missing, podBurstMax)
@@ -68,8 +68,8 @@ export function replicaSetStatus(
 ): ReplicaSetStatus {
   const { replicaSet, pods, nowMs } = observed
   const { spec, status, metadata } = replicaSet
-  const templateLabels = selectorFromLabels(spec?.template?.metadata?.labels)
-  const minReadySeconds = spec?.minReadySeconds ?? 0
+  const templateLabels = selectorFromLabels(spec.template.metadata.labels)
+  const minReadySeconds = spec.minReadySeconds ?? 0
   return {
     ...status,
     replicas: pods.length,
@@ -87,11 +87,11 @@ function failureConditions(
   failure: unknown,
   now: string,
 ): readonly ReplicaSetCondition[] | undefined {
-  const { conditions } = replicaSet.status ?? {}
+  const { conditions } = replicaSet.status
   const known = conditions?.find(({ type }) => type === 'ReplicaFailure')
   if (failure === undefined) return known ? removeCondition(conditions, 'ReplicaFailure') : conditions
   if (known) return conditions
-  const reason = pods.length < (replicaSet.spec?.replicas ?? 1) ? 'FailedCreate' : 'FailedDelete'
+  const reason = pods.length < replicaSet.spec.replicas ? 'FailedCreate' : 'FailedDelete'
   const message = messageOf(failure)
   return [
     ...(conditions ?? []),
@@ -147,7 +147,7 @@ async function reconcile<O extends Reported>(
     const confirmed = context.confirm()
     if (!confirmed) return
     const owner = { owner: object, component: kind.component }
-    const pod = podFromTemplate(spec?.template, object, kind.resource)
+    const pod = podFromTemplate(spec.template, object, kind.resource)
     failure =
       action.type === 'create'
         ? await createPods(confirmed, owner, Array(action.count).fill(pod))
@@ -155,11 +155,11 @@ async function reconcile<O extends Reported>(
   }
   const computed = replicaSetStatus(observed, failure, context.now())
   // Keep the conditions while waiting, because such a reconcile does not learn whether a failure is over.
-  const status = waitMs === undefined ? computed : { ...computed, conditions: stored?.conditions }
+  const status = waitMs === undefined ? computed : { ...computed, conditions: stored.conditions }
   if (!isSameStatus(status, stored)) await context.reportStatus(kind.resource, { ...object, status })
   throwIfFailed(failure)
   const { readyReplicas: ready, availableReplicas: available } = status
-  return { requeueAfterMs: waitMs ?? untilAvailableMs(spec?.minReadySeconds, { ready, available }) }
+  return { requeueAfterMs: waitMs ?? untilAvailableMs(spec.minReadySeconds, { ready, available }) }
 }
 
 async function observe<O extends Reported>(
@@ -172,14 +172,14 @@ async function observe<O extends Reported>(
     owner: object,
     ownerResource: kind.resource,
     resource: podResource,
-    selector: labelSelectorFrom(replicaSet.spec?.selector),
+    selector: labelSelectorFrom(replicaSet.spec.selector),
     isCandidate: isPodActive,
   })
   if (!owned) return undefined
   const podsOf = ({ metadata }: Persisted<O>) =>
     context.read(podResource).byIndex(controllerIndex, metadata.uid)
   // All ReplicaSets of the same Deployment, including this one. Only a scale-down depends on their pods.
-  const owner = owned.length > (replicaSet.spec?.replicas ?? 1) ? controllerOf(object) : undefined
+  const owner = owned.length > replicaSet.spec.replicas ? controllerOf(object) : undefined
   const sets = owner ? context.read(kind.resource).byIndex(controllerIndex, owner.uid) : undefined
   const terminating =
     kind.resource.kind === 'ReplicaSet' && context.features.gates.DeploymentReplicaSetTerminatingReplicas

@@ -8,7 +8,7 @@ import { replicaController } from './replicaset.ts'
 
 /** The equivalent ReplicaSet. Pure. */
 export function asReplicaSet({ spec, ...object }: ReplicationController): ReplicaSet {
-  const { selector, ...rest } = spec ?? {}
+  const { selector, ...rest } = spec
   return { ...object, spec: { ...rest, selector: { matchLabels: selector } } }
 }
 

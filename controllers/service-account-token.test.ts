@@ -1,17 +1,17 @@
 import t from 'tap'
 import { secrets } from '../lib/api/core/secret.ts'
 import { serviceAccounts } from '../lib/api/core/service-account.ts'
-import type { Secret, ServiceAccount } from '../lib/api/persisted.ts'
-import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
+import type { Secret, ServiceAccount, Unsaved } from '../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { planTokenSecret, tokenSecretType } from './service-account-token.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 
-const account: ServiceAccount = {
+const account: ServiceAccount = persisted<Unsaved<ServiceAccount>>({
   apiVersion: 'v1',
   kind: 'ServiceAccount',
   metadata: persistedMeta({ name: 'robot', namespace: 'default', uid: 'uid-robot' }),
-}
-const secret: Secret = {
+})
+const secret: Secret = persisted<Unsaved<Secret>>({
   apiVersion: 'v1',
   kind: 'Secret',
   metadata: persistedMeta({
@@ -20,7 +20,7 @@ const secret: Secret = {
     annotations: { 'kubernetes.io/service-account.name': 'robot' },
   }),
   type: tokenSecretType,
-}
+})
 const plan = (options: { secret?: Secret; account?: ServiceAccount | undefined }) =>
   planTokenSecret({ secret, account, rootCa: 'CA', sign: (claims) => `signed ${claims.sub}`, ...options })
 

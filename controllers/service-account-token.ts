@@ -35,7 +35,7 @@ export function planTokenSecret({ secret, account, rootCa, sign }: ObservedToken
     return { type: 'none' }
   const uid = secret.metadata.annotations?.[accountUidAnnotation]
   if (!account || (uid !== undefined && uid !== account.metadata.uid)) return { type: 'delete' }
-  const { name, namespace = '' } = secret.metadata
+  const { name, namespace } = secret.metadata
   const accountUid = account.metadata.uid
   const data: Record<string, string> = { ...secret.data }
   const isComplete = data.token && data['ca.crt'] === toBase64(rootCa) && data.namespace && uid !== undefined

@@ -123,7 +123,7 @@ t.test('a Job whose pod has succeeded does not run again', async (t) => {
   api.set(jobs, { ...workload('Job', { completions: 1, parallelism: 1 }), apiVersion: 'batch/v1' })
   await world.run(400_000)
   edit(jobs, 'web', 'metadata.labels', { touched: 'yes' })
-  await world.until(() => api.get(jobs, 'default', 'web')?.status?.succeeded === 1, 'the count')
+  await world.until(() => api.get(jobs, 'default', 'web')?.status.succeeded === 1, 'the count')
   t.equal(api.all(pods).length, 1)
 })
 
@@ -188,7 +188,7 @@ t.test('a terminating pod is not force-deleted from a node that is back in servi
   edit(nodes, 'n1', 'spec.taints', undefined)
   api.set(pods, podOf({ name: 'a', nodeName: 'n1', deleted: true }))
   await world.run(45_000)
-  t.equal(api.get(pods, 'default', 'a')?.status?.phase, 'Running')
+  t.equal(api.get(pods, 'default', 'a')?.status.phase, 'Running')
 })
 
 t.test('a volume that was rescued with Retain is not deleted by a retry', async (t) => {

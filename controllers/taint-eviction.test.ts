@@ -91,5 +91,5 @@ t.test('a new leader does not evict a terminating pod again', async (t) => {
   world.api.set(pods, { ...pod, metadata, status: { conditions } })
   world.api.set(nodes, { ...nodeOf('n3'), spec: { taints: [taint] } })
   await world.run(1000)
-  t.same(findCondition(world.api.all(pods)[0]?.status?.conditions, 'DisruptionTarget'), conditions[0])
+  t.same(findCondition(world.api.all(pods)[0]?.status.conditions, 'DisruptionTarget'), conditions[0])
 })

@@ -32,10 +32,10 @@ export function evictionMs(
   pod: Pod,
   taints: readonly Taint[],
   nowMs: number,
-  all = pod.spec?.tolerations ?? [],
+  all = pod.spec.tolerations ?? [],
 ): number | undefined {
-  const boundAt = findCondition(pod.status?.conditions, 'PodScheduled')?.lastTransitionTime
-  const startedMs = parseTime(pod.status?.startTime ?? boundAt ?? pod.metadata.creationTimestamp) ?? nowMs
+  const boundAt = findCondition(pod.status.conditions, 'PodScheduled')?.lastTransitionTime
+  const startedMs = parseTime(pod.status.startTime ?? boundAt ?? pod.metadata.creationTimestamp) ?? nowMs
   let earliest: number | undefined
   for (const taint of taints) {
     if (taint.effect !== 'NoExecute') continue
@@ -84,7 +84,7 @@ export const taintEvictionController: Controller = {
     })
     setup.reconcileEach(nodes, {
       name: 'taint-eviction',
-      only: ({ spec }) => spec?.taints,
+      only: ({ spec }) => spec.taints,
       reconcile: (context, node) => reconcile(context, node, tainted.get(keyOf(node)) ?? []),
     })
   },
@@ -95,7 +95,7 @@ function datedTaints(
   known: readonly SeenTaint[],
   { now, isInherited }: { readonly now: string; readonly isInherited: boolean },
 ): readonly SeenTaint[] {
-  return (node.spec?.taints ?? [])
+  return (node.spec.taints ?? [])
     .filter(({ effect }) => effect === 'NoExecute')
     .map((taint) => {
       const { timeAdded, inheritedAt } = known.find((other) => isSameTaint(other, taint)) ?? {
@@ -174,7 +174,7 @@ export async function evictPod(
   const { name, namespace, deletionTimestamp } = pod.metadata
   const reason = `DeletionBy${manager}`
   // An earlier leader has already evicted the pod.
-  if (deletionTimestamp && findCondition(pod.status?.conditions, 'DisruptionTarget')?.reason === reason)
+  if (deletionTimestamp && findCondition(pod.status.conditions, 'DisruptionTarget')?.reason === reason)
     return true
   const message = `Marking for deletion Pod ${namespace}/${name}`
   context.recorder(component).event(pod, 'Normal', `${manager}Eviction`, message)

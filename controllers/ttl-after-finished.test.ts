@@ -1,23 +1,23 @@
 import t from 'tap'
 import { jobs } from '../lib/api/batch/job.ts'
-import type { Job } from '../lib/api/persisted.ts'
-import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
+import type { Job, Unsaved } from '../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { epochMs } from './testing/objects.ts'
 import { expiryMs } from './ttl-after-finished.ts'
 
-const job: Job = {
+const job: Job = persisted<Unsaved<Job>>({
   apiVersion: 'batch/v1',
   kind: 'Job',
   metadata: persistedMeta({ name: 'j', namespace: 'default' }),
   spec: { ttlSecondsAfterFinished: 60, template: {} },
   status: { conditions: [{ type: 'Complete', status: 'True', lastTransitionTime: '2026-01-01T00:00:00Z' }] },
-}
+})
 
 t.test('only a finished Job with a TTL expires', (t) => {
   t.equal(expiryMs(job), epochMs + 60_000)
   t.equal(expiryMs({ ...job, status: {} }), undefined)
-  t.equal(expiryMs({ ...job, spec: { template: {} } }), undefined)
+  t.equal(expiryMs({ ...job, spec: { ...job.spec, ttlSecondsAfterFinished: undefined } }), undefined)
   t.end()
 })
 

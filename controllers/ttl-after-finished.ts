@@ -10,10 +10,10 @@ import { unlessChanged } from './framework/errors.ts'
 
 /** When the Job expires; undefined if it has no TTL or has not finished. Pure. */
 export function expiryMs(job: Job): number | undefined {
-  const seconds = job.spec?.ttlSecondsAfterFinished
+  const seconds = job.spec.ttlSecondsAfterFinished
   if (seconds === undefined || seconds === null || job.metadata.deletionTimestamp !== undefined)
     return undefined
-  const ended = job.status?.conditions?.find(
+  const ended = job.status.conditions?.find(
     ({ type, status }) => (type === 'Complete' || type === 'Failed') && status === 'True',
   )
   const endedMs = parseTime(ended?.lastTransitionTime)

@@ -31,12 +31,12 @@ t.test('the node registers, reports its capacity, and renews its lease every 10 
     capacity: { cpu: '2', pods: '110' },
     nodeInfo: { containerRuntimeVersion: 'simulated://1.0.0' },
   })
-  const ready = found?.status?.conditions?.find((condition) => condition.type === 'Ready')
+  const ready = found?.status.conditions?.find((condition) => condition.type === 'Ready')
   t.match(ready, { status: 'True', reason: 'KubeletReady' })
   t.match(ready?.message, /simulated/, 'it reports that containers are simulated')
-  const first = node.api.get(leases, 'kube-node-lease', 'n1')?.spec?.renewTime
+  const first = node.api.get(leases, 'kube-node-lease', 'n1')?.spec.renewTime
   await node.run(11_000)
-  const second = node.api.get(leases, 'kube-node-lease', 'n1')?.spec?.renewTime
+  const second = node.api.get(leases, 'kube-node-lease', 'n1')?.spec.renewTime
   t.ok((second ?? '') > (first ?? ''), `${second} is after ${first}`)
   await node.stop()
 })
@@ -280,19 +280,19 @@ t.test('a late write of the scheduler does not leave a running pod unschedulable
   await node.run(1000)
   const api = node.api.client.resource(pods, 'default')
   const { status, ...pod } = await api.get('web')
-  const conditions = [...(status?.conditions ?? []), { type: 'PodScheduled', status: 'False' }]
+  const conditions = [...(status.conditions ?? []), { type: 'PodScheduled', status: 'False' }]
   node.api.set(pods, { ...pod, status: { ...status, conditions, nominatedNodeName: 'other' } })
   await node.run(1000)
   const repaired = (await api.get('web')).status
-  t.equal(repaired?.nominatedNodeName, undefined)
-  t.equal(repaired?.conditions?.findLast(({ type }) => type === 'PodScheduled')?.status, 'True')
+  t.equal(repaired.nominatedNodeName, undefined)
+  t.equal(repaired.conditions?.findLast(({ type }) => type === 'PodScheduled')?.status, 'True')
 })
 
 t.test('the Node owns its Lease and reports its features', async (t) => {
   const node = await nodeWith()
   await node.run(11_000)
   const found = node.api.get(nodes, undefined, 'n1')
-  t.same(found?.status?.features, { supplementalGroupsPolicy: true })
+  t.same(found?.status.features, { supplementalGroupsPolicy: true })
   const lease = node.api.get(leases, 'kube-node-lease', 'n1')
   t.same(lease?.metadata.ownerReferences, [
     { apiVersion: 'v1', kind: 'Node', name: 'n1', uid: found?.metadata.uid },
@@ -309,13 +309,11 @@ t.test(
     await node.run(100_000)
     const api = node.api.client.resource(pods, 'default')
     const pod = await api.get('crash')
-    t.match(pod.status?.containerStatuses, [
-      { state: { waiting: { reason: 'CrashLoopBackOff' } }, resources },
-    ])
+    t.match(pod.status.containerStatuses, [{ state: { waiting: { reason: 'CrashLoopBackOff' } }, resources }])
     const image = 'skedia.local/web:2'
     await api.update({ ...pod, spec: { ...pod.spec, containers: [{ ...container, image }] } })
     await node.run(3000)
-    t.match((await api.get('crash')).status?.containerStatuses, [{ image }])
+    t.match((await api.get('crash')).status.containerStatuses, [{ image }])
   },
 )
 
@@ -327,8 +325,8 @@ async function statusesAfterNewImage(spec: Partial<PodSpec>, image = 'skedia.loc
   const api = node.api.client.resource(pods, 'default')
   const pod = await api.get('web')
   const changed = (containers: readonly Container[] = []) => containers.map((one) => ({ ...one, image }))
-  const containers = changed(pod.spec?.containers)
-  const initContainers = changed(pod.spec?.initContainers)
+  const containers = changed(pod.spec.containers)
+  const initContainers = changed(pod.spec.initContainers)
   await api.update({ ...pod, spec: { ...pod.spec, containers, initContainers } })
   const seen = []
   for (let step = 0; step < 400; step++) {

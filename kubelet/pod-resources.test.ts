@@ -176,7 +176,7 @@ t.test('memory pressure evicts pods one at a time and rejects BestEffort pods', 
   t.match((await node.pod('late'))?.status, { phase: 'Failed', reason: 'Evicted' })
   const pressure = node.api
     .get(nodes, undefined, 'n1')
-    ?.status?.conditions?.find(({ type }) => type === 'MemoryPressure')
+    ?.status.conditions?.find(({ type }) => type === 'MemoryPressure')
   t.equal(pressure?.status, 'True', 'the condition lasts five minutes')
   await node.stop()
 })

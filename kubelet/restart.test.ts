@@ -178,7 +178,7 @@ t.test('a pod stays evicted although the API could not record that before the re
   node.api.isDown = true
   node.usage = { filesAvailable: 100 }
   await node.run(20_000)
-  t.same([await node.running(), node.api.get(pods, 'default', 'web')?.status?.phase], [[], 'Running'])
+  t.same([await node.running(), node.api.get(pods, 'default', 'web')?.status.phase], [[], 'Running'])
   await restart(node, () => {
     node.usage = {}
     node.api.isDown = false

@@ -89,7 +89,7 @@ async function findOut(binding: Binding, bindError: Error, signal: AbortSignal):
       const current = await api.get(pod, signal)
       sometimes('scheduler: a pod is replaced while it is being bound', current.metadata.uid !== pod.uid)
       if (current.metadata.uid !== pod.uid) return { kind: 'gone' }
-      const found = current.spec?.nodeName ?? ''
+      const found = current.spec.nodeName ?? ''
       sometimes('scheduler: a binding succeeded although its response was lost', found === nodeName)
       if (found === nodeName) return { kind: 'bound' }
       if (found !== '') return { kind: 'bound-elsewhere', nodeName: found }

@@ -170,5 +170,5 @@ class CoreFeeder {
 }
 
 function occupiesNode(pod: Pod): boolean {
-  return (pod.spec?.nodeName ?? '') !== '' && !isPodTerminal(pod)
+  return (pod.spec.nodeName ?? '') !== '' && !isPodTerminal(pod)
 }

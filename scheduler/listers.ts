@@ -32,19 +32,19 @@ export function createListers(informers: Informers): InformedListers {
     const owner = controllerOf(pod.pod)
     if (owner === undefined) return nothing
     if (owner.kind === 'ReplicaSet') {
-      return labelSelectorFrom(replicaSetInformer.get(pod.namespace, owner.name)?.spec?.selector)
+      return labelSelectorFrom(replicaSetInformer.get(pod.namespace, owner.name)?.spec.selector)
     }
     if (owner.kind === 'StatefulSet') {
-      return labelSelectorFrom(statefulSetInformer.get(pod.namespace, owner.name)?.spec?.selector)
+      return labelSelectorFrom(statefulSetInformer.get(pod.namespace, owner.name)?.spec.selector)
     }
     if (owner.kind !== 'ReplicationController') return nothing
-    const selector = replicationControllerInformer.get(pod.namespace, owner.name)?.spec?.selector
+    const selector = replicationControllerInformer.get(pod.namespace, owner.name)?.spec.selector
     return selector ? selectorFromLabels(selector) : nothing
   }
   const serviceLabels = (pod: PodInfo): Readonly<Record<string, string>> => {
     const labels: Record<string, string> = {}
     for (const { spec } of serviceInformer.list(pod.namespace)) {
-      const selector = spec?.selector ?? {}
+      const selector = spec.selector ?? {}
       if (Object.keys(selector).every((key) => pod.labels[key] === selector[key]))
         Object.assign(labels, selector)
     }

@@ -46,7 +46,7 @@ export function createSchedulerMetrics(metrics: Metrics): SchedulerMetrics {
   })
   const recordAttempt = (result: string, { info, attemptStartedMs }: QueuedPod, nowMs: number): void => {
     attempts.add(1, { result })
-    const profile = info.pod.spec?.schedulerName ?? 'default-scheduler'
+    const profile = info.pod.spec.schedulerName
     const durationMs = nowMs - (attemptStartedMs ?? nowMs)
     attemptSeconds.observe(durationMs / 1000, { profile, result })
     metrics.timeline.span(result === 'scheduled' ? 'schedule and bind' : result, info.key, durationMs)

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { PodDisruptionBudget } from '../lib/api/persisted.ts'
-import { persistedMeta } from '../lib/api/testing/persisted-meta.ts'
+import type { PodDisruptionBudget, Unsaved } from '../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { nodeInfoOf } from './cache/node-info.ts'
 import { podInfoOf } from './cache/pod-info.ts'
 import { CycleState } from './framework/cycle-state.ts'
@@ -37,13 +37,13 @@ function victimsFor(
 }
 
 function budget(app: string, disruptionsAllowed: number): PodDisruptionBudget {
-  return {
+  return persisted<Unsaved<PodDisruptionBudget>>({
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
     metadata: persistedMeta({ name: app, namespace: 'default' }),
     spec: { selector: { matchLabels: { app } } },
     status: { disruptionsAllowed, currentHealthy: 1, desiredHealthy: 1, expectedPods: 1 },
-  }
+  })
 }
 
 void t.test('selects a minimal set of victims, lowest priority first', (t) => {

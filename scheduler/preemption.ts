@@ -107,7 +107,7 @@ function earliestStartOfHighest({ victims }: Candidate): number {
 
 /** A pod that has not started is younger than any that has. */
 function startMs({ pod }: PodInfo): number {
-  return parseTime(pod.status?.startTime ?? '') ?? Number.MAX_SAFE_INTEGER
+  return parseTime(pod.status.startTime ?? '') ?? Number.MAX_SAFE_INTEGER
 }
 
 /** Budgets are used up in the order of the pods, so the order decides which pods violate one. */
@@ -115,8 +115,8 @@ function splitByBudget(
   pods: readonly PodInfo[],
   budgets: readonly PodDisruptionBudget[],
 ): { readonly violating: readonly PodInfo[]; readonly others: readonly PodInfo[] } {
-  const left = budgets.map((budget) => budget.status?.disruptionsAllowed ?? 0)
-  const selectors = budgets.map((budget) => labelSelectorFrom(budget.spec?.selector))
+  const left = budgets.map((budget) => budget.status.disruptionsAllowed ?? 0)
+  const selectors = budgets.map((budget) => labelSelectorFrom(budget.spec.selector))
   const violating: PodInfo[] = []
   const others: PodInfo[] = []
   for (const pod of pods) {
@@ -126,7 +126,7 @@ function splitByBudget(
       if (budget.metadata.namespace !== pod.namespace || selector === undefined) return
       if (Object.keys(pod.labels).length === 0 || !matchesLabels(selector, pod.labels)) return
       // The budget already accounts for this pod.
-      if (budget.status?.disruptedPods?.[pod.name] !== undefined) return
+      if (budget.status.disruptedPods?.[pod.name] !== undefined) return
       left[index] = (left[index] ?? 0) - 1
       if ((left[index] ?? 0) < 0) isViolating = true
     })

@@ -118,7 +118,7 @@ async function patchStatus(
       if (!isResult || !isConflict(error) || attempt === conflictsMax) throw error
     }
     const current = await resource.get(pod.name, options)
-    if (current.metadata.uid !== pod.uid || current.spec?.nodeName) return
+    if (current.metadata.uid !== pod.uid || current.spec.nodeName) return
     resourceVersion = current.metadata.resourceVersion
   }
 }

@@ -31,7 +31,7 @@ void t.test('an unschedulable pod gets the upstream message', async (t) => {
     'preemption: 0/3 nodes are available: 1 No preemption victims found for incoming pod, ' +
     '2 Preemption is not helpful for scheduling.'
   t.same(cluster.messagesOf('web'), [text])
-  const condition = cluster.pod('web')?.status?.conditions?.[0]
+  const condition = cluster.pod('web')?.status.conditions?.[0]
   t.match(condition, { type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message: text })
 })
 
@@ -305,7 +305,7 @@ function usedMilliCpu(cluster: CoreCluster): ReadonlyMap<string, number> {
     ['n3', 0],
   ])
   for (const pod of cluster.pods()) {
-    const nodeName = pod.spec?.nodeName
+    const nodeName = pod.spec.nodeName
     if (nodeName) used.set(nodeName, (used.get(nodeName) ?? 0) + podAmounts(pod).milliCpu)
   }
   return used
@@ -320,14 +320,12 @@ function assertNotOvercommitted(cluster: CoreCluster): void {
 /** Asserts that no pending pod fits, even with preemption. */
 function assertNothingFits(cluster: CoreCluster): void {
   for (const pod of cluster.pods()) {
-    if (pod.spec?.nodeName) continue
+    if (pod.spec.nodeName) continue
     const wanted = podAmounts(pod).milliCpu
     for (const nodeName of ['n1', 'n2', 'n3']) {
       const inTheWay = cluster
         .pods()
-        .filter(
-          ({ spec }) => spec?.nodeName === nodeName && (spec.priority ?? 0) >= (pod.spec?.priority ?? 0),
-        )
+        .filter(({ spec }) => spec.nodeName === nodeName && (spec.priority ?? 0) >= (pod.spec.priority ?? 0))
       const free = 10_000 - inTheWay.reduce((sum, other) => sum + podAmounts(other).milliCpu, 0)
       if (wanted <= free)
         throw new Error(`${pod.metadata.name} (${wanted}m) starves; ${nodeName} has ${free}m for it`)

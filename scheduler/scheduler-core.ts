@@ -324,7 +324,7 @@ export class SchedulerCore {
 
   /** Undoes reserve and assume, and requeues pods that may now fit. */
   #unreserve(state: CycleState, pod: PodInfo): void {
-    this.#frameworkOf(pod).unreserve(state, pod, pod.pod.spec?.nodeName ?? '')
+    this.#frameworkOf(pod).unreserve(state, pod, pod.pod.spec.nodeName ?? '')
     if (!this.cache.forget(pod.uid)) return
     this.queue.move({ resource: 'assignedPod', action: 'delete', previous: pod.pod })
   }
@@ -349,7 +349,7 @@ export class SchedulerCore {
 
   #writeStatus(info: PodInfo, failure: Failure): void {
     const { status } = info.pod
-    const previous = status?.conditions?.find(({ type }) => type === 'PodScheduled')
+    const previous = status.conditions?.find(({ type }) => type === 'PodScheduled')
     const now = formatTime(this.#options.platform.clock.wallMs())
     const condition: PodCondition = {
       type: 'PodScheduled',
@@ -366,7 +366,7 @@ export class SchedulerCore {
       [condition.status, condition.reason, condition.message, condition.observedGeneration],
     )
     const nominated = failure.nominatedNodeName
-    const isNominatedSame = nominated === undefined || nominated === (status?.nominatedNodeName ?? '')
+    const isNominatedSame = nominated === undefined || nominated === (status.nominatedNodeName ?? '')
     if (isSame && isNominatedSame) return
     this.#statuses.write(info, {
       condition: isSame ? undefined : condition,
@@ -377,7 +377,7 @@ export class SchedulerCore {
   /** The latest version of the pod, if it has the same uid and is still unassigned. */
   #stillWaiting(info: PodInfo): PodInfo | undefined {
     const pod = this.#podNow(info)
-    if (pod === undefined || (pod.spec?.nodeName ?? '') !== '') return undefined
+    if (pod === undefined || (pod.spec.nodeName ?? '') !== '') return undefined
     return pod === info.pod ? info : podInfoOf(pod)
   }
 

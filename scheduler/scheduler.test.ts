@@ -28,11 +28,11 @@ function loseBindResponses(world: TestWorld): string[] {
     if (method !== 'POST' || target.subresource !== 'binding') return undefined
     const name = target.name ?? ''
     const pod = world.api.get(pods, target.namespace, name)
-    if (pod && !pod.spec?.nodeName) {
+    if (pod && !pod.spec.nodeName) {
       bound.push(name)
       world.api.set(pods, {
         ...pod,
-        spec: { ...pod.spec, containers: pod.spec?.containers ?? [], nodeName: 'n1' },
+        spec: { ...pod.spec, containers: pod.spec.containers, nodeName: 'n1' },
       })
     }
     return { type: 'refuse', error: conflict(pods, name, 'the response was lost') }

@@ -25,7 +25,7 @@ export async function findRecordedDecision(
   const version = ({ metadata }: Persisted<Event>): bigint => BigInt(metadata.resourceVersion)
   const [newest] = items.toSorted((a, b) => (version(a) > version(b) ? -1 : 1))
   const explanation = newest && recordedExplanation(newest)
-  const nodeName = pod.spec?.nodeName
+  const nodeName = pod.spec.nodeName
   if (!explanation || (nodeName && explanation.chosen !== nodeName)) return undefined
   return { explanation, time: newest.lastTimestamp ?? undefined }
 }

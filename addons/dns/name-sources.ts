@@ -6,8 +6,7 @@ import { nodes } from '../../lib/api/core/node.ts'
 import { services } from '../../lib/api/core/service.ts'
 import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
 import { isArray, trusted } from '../../lib/api/meta/json.ts'
-import type { Node, Service } from '../../lib/api/persisted.ts'
-import type { EndpointSlice } from '../../lib/api/types.ts'
+import type { EndpointSlice, Node, Service } from '../../lib/api/persisted.ts'
 import { type Informers, objectKey, splitKey } from '../../lib/client/index.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { type Names, NameTable, type ServiceNames } from './names.ts'
@@ -48,7 +47,7 @@ export function watchNames(informers: Informers, includesNodes: boolean): Watche
     delete: (slice) => touch(serviceOf(slice)),
   })
   const putNode = ({ metadata, status }: Pick<Node, 'metadata' | 'status'>) => {
-    const internal = (status?.addresses ?? []).filter(({ type }) => type === 'InternalIP')
+    const internal = (status.addresses ?? []).filter(({ type }) => type === 'InternalIP')
     const addresses = internal.map(({ address }) => address)
     if (addresses.join() === (table.nodes.get(metadata.name) ?? []).join()) return
     if (addresses.length > 0) table.nodes.set(metadata.name, addresses)
@@ -60,7 +59,7 @@ export function watchNames(informers: Informers, includesNodes: boolean): Watche
     informers.for(nodes).onChange({
       add: putNode,
       update: (_, next) => putNode(next),
-      delete: ({ metadata }) => putNode({ metadata }),
+      delete: ({ metadata }) => putNode({ metadata, status: {} }),
     })
   return {
     hasSynced: () => ofServices.hasSynced() && ofSlices.hasSynced(),

@@ -4,22 +4,21 @@
  * Only ready endpoints count. With `publishNotReadyAddresses`, the endpoints controller marks all of them
  * ready. Source: kubernetes/dns docs/specification.md 2.3 to 2.5.
  */
-import type { Named } from '../../lib/api/persisted.ts'
-import type { EndpointSlice, Service } from '../../lib/api/types.ts'
+import type { EndpointSlice, Service } from '../../lib/api/persisted.ts'
 import { dashed, type EndpointNames, type PortName, type ServiceNames } from './names.ts'
 
 export const serviceNameLabel = 'kubernetes.io/service-name'
 
-export function serviceNames(service: Named<Service>, slices: readonly EndpointSlice[]): ServiceNames {
+export function serviceNames(service: Service, slices: readonly EndpointSlice[]): ServiceNames {
   const { metadata, spec } = service
-  const base = { namespace: metadata.namespace ?? '', name: metadata.name }
-  if (spec?.type === 'ExternalName')
+  const base = { namespace: metadata.namespace, name: metadata.name }
+  if (spec.type === 'ExternalName')
     return { ...base, addresses: [], externalName: spec.externalName ?? '', ports: [], endpoints: [] }
-  const addresses = spec?.clusterIPs ?? [spec?.clusterIP ?? '']
+  const addresses = spec.clusterIPs ?? [spec.clusterIP ?? '']
   return {
     ...base,
     addresses: addresses.filter((address) => address !== '' && address !== 'None'),
-    ports: (spec?.ports ?? []).map(portName),
+    ports: (spec.ports ?? []).map(portName),
     endpoints: slices.flatMap(endpointNames),
   }
 }

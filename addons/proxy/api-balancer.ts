@@ -4,7 +4,7 @@
  * NetworkPolicies.
  */
 import { aliasTargetOf } from '../../lib/api/discovery/apiserver-aliases.ts'
-import type { EndpointSlice } from '../../lib/api/types.ts'
+import type { EndpointSlice } from '../../lib/api/persisted.ts'
 
 /** Returns the slices, with `port` in place of the apiservers' own, and without aliases. */
 export function throughBalancer(

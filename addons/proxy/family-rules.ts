@@ -3,7 +3,7 @@
  * the first Service has an IPv6 address.
  */
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
-import type { EndpointSlice, Node, Service } from '../../lib/api/types.ts'
+import type { EndpointSlice, Node, Service } from '../../lib/api/persisted.ts'
 import type { LastKnown } from '../../lib/platform/host/last-known.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { Backend } from './backends.ts'
@@ -117,6 +117,6 @@ export function zoneOf(node: Node | undefined): string {
 }
 
 function podRangeOf(node: Node | undefined, family: IpFamily): string | undefined {
-  const ranges = node?.spec?.podCIDRs ?? [node?.spec?.podCIDR ?? '']
+  const ranges = node?.spec.podCIDRs ?? [node?.spec.podCIDR ?? '']
   return ranges.find((range) => isRangeOf(family, range))
 }

@@ -2,8 +2,7 @@
  * Serves the `healthCheckNodePort` of each Service with `externalTrafficPolicy: Local`: 200 if this node has
  * endpoints and current rules, otherwise 503. Source: `pkg/proxy/healthcheck/service_health.go`.
  */
-import type { Named } from '../../lib/api/persisted.ts'
-import type { EndpointSlice, Service } from '../../lib/api/types.ts'
+import type { EndpointSlice, Service } from '../../lib/api/persisted.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { HttpResponse, Listener } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
@@ -19,25 +18,25 @@ export interface HealthPort {
 
 /** The ports to serve and their responses. Pure. */
 export function healthPorts(
-  services: readonly Named<Service>[],
+  services: readonly Service[],
   slices: readonly EndpointSlice[],
   nodeName: string,
 ): readonly HealthPort[] {
   const wanted = services.filter(
     ({ spec }) =>
-      spec?.type === 'LoadBalancer' && spec.externalTrafficPolicy === 'Local' && spec.healthCheckNodePort,
+      spec.type === 'LoadBalancer' && spec.externalTrafficPolicy === 'Local' && spec.healthCheckNodePort,
   )
   if (wanted.length === 0) return []
   const groups = (['IPv4', 'IPv6'] as const).map((family) => groupSlices(slices, family))
   return wanted.map(({ metadata, spec }) => {
-    const { namespace = '', name } = metadata
+    const { namespace, name } = metadata
     const local = groups
       .flatMap((slicesOf) => slicesOf.get(`${namespace}/${name}`) ?? [])
       .flatMap(({ endpoints }) => endpoints)
       .filter((endpoint) => endpoint.nodeName === nodeName && endpoint.conditions?.ready !== false)
     const localEndpoints = new Set(local.map(({ targetRef, addresses }) => targetRef?.uid ?? addresses[0]))
       .size
-    return { port: spec?.healthCheckNodePort ?? 0, namespace, name, localEndpoints }
+    return { port: spec.healthCheckNodePort ?? 0, namespace, name, localEndpoints }
   })
 }
 

@@ -1,6 +1,6 @@
 /** kube-proxy's `/healthz` and `/livez`. Source: `pkg/proxy/healthcheck/proxy_health.go` and KEP-3836. */
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
-import type { Node } from '../../lib/api/types.ts'
+import type { Node } from '../../lib/api/persisted.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 
@@ -37,6 +37,6 @@ export function healthResponse(path: '/healthz' | '/livez', facts: HealthFacts):
 }
 
 function isEligible(node: Node | undefined): boolean {
-  if (node === undefined || node.metadata?.deletionTimestamp) return false
-  return !node.spec?.taints?.some(({ key }) => key === 'ToBeDeletedByClusterAutoscaler')
+  if (node === undefined || node.metadata.deletionTimestamp) return false
+  return !node.spec.taints?.some(({ key }) => key === 'ToBeDeletedByClusterAutoscaler')
 }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { EndpointSlice, Service } from '../../lib/api/types.ts'
+import type { EndpointSlice, Service } from '../../lib/api/persisted.ts'
 import { ipvsBackend } from './backends.ts'
 import { ipvsFirewall, ipvsScripts, ipvsTable } from './ipvs.ts'
 import { createFakeKernelRules } from './kernel-rules.fixture.ts'

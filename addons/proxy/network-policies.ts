@@ -10,8 +10,7 @@ import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import { networkPolicies } from '../../lib/api/networking/network-policy.ts'
 import { selectingPolicies } from '../../lib/api/networking/selecting-policies.ts'
-import type { Namespace } from '../../lib/api/persisted.ts'
-import type { EndpointSlice, NetworkPolicy, Node, Pod } from '../../lib/api/types.ts'
+import type { EndpointSlice, Namespace, NetworkPolicy, Node, Pod } from '../../lib/api/persisted.ts'
 import type { Informer, Informers, SharedInformer } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
@@ -214,7 +213,7 @@ class PolicyWorker implements NetworkPolicies {
   #noteDeleted(object: Pod): void {
     const pod = policyPodOf(object)
     if (pod?.nodeName !== this.#config.nodeName) return
-    this.#keepIsolated(pod, 1000 * (object.spec?.terminationGracePeriodSeconds ?? 0))
+    this.#keepIsolated(pod, 1000 * object.spec.terminationGracePeriodSeconds)
   }
 
   #keepIsolated(pod: PolicyPod, graceMs: number): void {
@@ -296,6 +295,6 @@ class PolicyWorker implements NetworkPolicies {
 
 /** Whether a pod update needs a sync. Most change nothing that policies use. */
 function affectsPolicies(previous: Pod, next: Pod): boolean {
-  const facts = (pod: Pod) => JSON.stringify([policyPodOf(pod), pod.spec?.nodeName])
+  const facts = (pod: Pod) => JSON.stringify([policyPodOf(pod), pod.spec.nodeName])
   return facts(previous) !== facts(next)
 }

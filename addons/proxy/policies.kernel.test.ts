@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
 import t from 'tap'
+import { namespacedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { NetworkPolicySpec } from '../../lib/api/types.ts'
 import { createNodeCrypto } from '../../lib/platform/node/crypto.ts'
 import { createNodeProcesses } from '../../lib/platform/node/processes.ts'
@@ -36,7 +37,7 @@ async function enforce(spec: NetworkPolicySpec): Promise<void> {
     nodeName: 'n1',
     ports: [{ name: 'http', protocol: 'TCP', port: 8080 }],
   }))
-  const policy = { apiVersion: '', kind: '', metadata: { name: 'p', namespace: 'default' }, spec }
+  const policy = { apiVersion: '', kind: '', metadata: namespacedMeta({ name: 'p' }), spec }
   const resolvedPolicies = resolvePolicies({
     policies: [policy],
     pods,
@@ -112,7 +113,7 @@ void t.test('the kernel accepts the IPv6 table', async (t) => {
   }))
   const from = [{ podSelector: { matchLabels: { app: 'pod3' } } }, { ipBlock: { cidr: 'fd00:9::/64' } }]
   const spec = { ...pod2, ingress: [{ from, ports: [{ protocol: 'TCP', port: 'http' }] }] }
-  const policy = { apiVersion: '', kind: '', metadata: { name: 'p', namespace: 'default' }, spec }
+  const policy = { apiVersion: '', kind: '', metadata: namespacedMeta({ name: 'p' }), spec }
   const resolvedPolicies = resolvePolicies({
     policies: [policy],
     pods,

@@ -1,5 +1,7 @@
 import t from 'tap'
-import type { NetworkPolicy, NetworkPolicySpec } from '../../lib/api/types.ts'
+import type { NetworkPolicy, Pod, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted } from '../../lib/api/testing/persisted-meta.ts'
+import type { NetworkPolicySpec } from '../../lib/api/types.ts'
 import { resolvePolicies, type PolicyPod, policyPodOf } from './policies.ts'
 import { policyTable } from './policy-nftables.ts'
 
@@ -19,12 +21,13 @@ const pods = [
   podOf('web', '10.244.2.9', { namespace: 'other', nodeName: 'n2' }),
 ]
 
-const policyOf = (name: string, spec: NetworkPolicySpec): NetworkPolicy => ({
-  apiVersion: 'networking.k8s.io/v1',
-  kind: 'NetworkPolicy',
-  metadata: { name, namespace: 'shop' },
-  spec,
-})
+const policyOf = (name: string, spec: NetworkPolicySpec): NetworkPolicy =>
+  persisted<Unsaved<NetworkPolicy>>({
+    apiVersion: 'networking.k8s.io/v1',
+    kind: 'NetworkPolicy',
+    metadata: { name, namespace: 'shop' },
+    spec,
+  })
 
 const facts = {
   pods,
@@ -182,13 +185,15 @@ void t.test('the policies that select a pod are additive', async (t) => {
 
 void t.test('terminated pods, pods without an address and hostNetwork pods are ignored', async (t) => {
   const pod = (spec: object, status: object) =>
-    policyPodOf({
-      apiVersion: 'v1',
-      kind: 'Pod',
-      metadata: { name: 'a' },
-      spec: { containers: [], ...spec },
-      status,
-    })
+    policyPodOf(
+      persisted<Unsaved<Pod>>({
+        apiVersion: 'v1',
+        kind: 'Pod',
+        metadata: { name: 'a' },
+        spec: { containers: [], ...spec },
+        status,
+      }),
+    )
   t.equal(pod({}, { phase: 'Pending' }), undefined)
   t.equal(pod({}, { phase: 'Succeeded', podIP: '10.244.1.1' }), undefined)
   t.equal(pod({ hostNetwork: true }, { phase: 'Running', podIP: '10.64.0.11' }), undefined)

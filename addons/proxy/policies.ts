@@ -8,13 +8,8 @@
 import type { ApiserverEndpoint } from '../../lib/api/discovery/apiserver-aliases.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
 import { matchesLabels, type Selector, tryLabelSelectorFrom } from '../../lib/api/meta/selector.ts'
-import type {
-  LabelSelector,
-  NetworkPolicy,
-  NetworkPolicyPeer,
-  NetworkPolicyPort,
-  Pod,
-} from '../../lib/api/types.ts'
+import type { NetworkPolicy, Pod } from '../../lib/api/persisted.ts'
+import type { LabelSelector, NetworkPolicyPeer, NetworkPolicyPort } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 
 export type Direction = 'ingress' | 'egress'
@@ -117,20 +112,20 @@ export function admitsHost(
 
 /** Undefined for pods that policies ignore. */
 export function policyPodOf({ metadata, spec, status }: Pod): PolicyPod | undefined {
-  const addresses = (status?.podIPs ?? [{ ip: status?.podIP ?? '' }])
+  const addresses = (status.podIPs ?? [{ ip: status.podIP ?? '' }])
     .map(({ ip }) => ip)
     .filter((ip) => ip !== '')
-  const hasEnded = status?.phase === 'Succeeded' || status?.phase === 'Failed'
-  if (addresses.length === 0 || hasEnded || spec?.hostNetwork === true) return undefined
-  const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])]
+  const hasEnded = status.phase === 'Succeeded' || status.phase === 'Failed'
+  if (addresses.length === 0 || hasEnded || spec.hostNetwork === true) return undefined
+  const containers = [...spec.containers, ...(spec.initContainers ?? [])]
   return {
-    namespace: metadata.namespace ?? '',
+    namespace: metadata.namespace,
     labels: metadata.labels ?? {},
     addresses,
-    nodeName: spec?.nodeName ?? '',
+    nodeName: spec.nodeName ?? '',
     ports: containers
       .flatMap((container) => container.ports ?? [])
-      .map(({ name = '', protocol = 'TCP', containerPort }) => ({ name, protocol, port: containerPort }))
+      .map(({ name = '', protocol, containerPort }) => ({ name, protocol, port: containerPort }))
       .filter(({ name }) => name !== ''),
   }
 }
@@ -142,17 +137,17 @@ function resolvePolicy(
 ): ResolvedPolicy | undefined {
   const { metadata, spec } = policy
   const type = direction === 'ingress' ? 'Ingress' : 'Egress'
-  if (!(spec?.policyTypes ?? ['Ingress']).includes(type)) return undefined
-  const namespace = metadata.namespace ?? ''
-  const isSelected = selecting(spec?.podSelector ?? {})
+  if (!(spec.policyTypes ?? ['Ingress']).includes(type)) return undefined
+  const namespace = metadata.namespace
+  const isSelected = selecting(spec.podSelector ?? {})
   const selected = facts.pods
     .concat(facts.deletedPods ?? [])
     .filter((pod) => pod.nodeName === facts.nodeName && pod.namespace === namespace && isSelected(pod.labels))
   if (selected.length === 0) return undefined
   const rules =
     direction === 'ingress'
-      ? (spec?.ingress ?? []).map(({ from, ports }) => ({ peers: from, ports }))
-      : (spec?.egress ?? []).map(({ to, ports }) => ({ peers: to, ports }))
+      ? (spec.ingress ?? []).map(({ from, ports }) => ({ peers: from, ports }))
+      : (spec.egress ?? []).map(({ to, ports }) => ({ peers: to, ports }))
   const allowRules = rules.map((rule) => allowRuleOf({ facts, namespace, selected, direction, ...rule }))
   return {
     policy: `${namespace}/${metadata.name}`,

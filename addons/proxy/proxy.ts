@@ -7,8 +7,7 @@ import { services } from '../../lib/api/core/service.ts'
 import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
 import type { Features } from '../../lib/api/features.ts'
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
-import type { Service } from '../../lib/api/persisted.ts'
-import type { EndpointSlice, Node } from '../../lib/api/types.ts'
+import type { EndpointSlice, Node, Service } from '../../lib/api/persisted.ts'
 import type { Informer, Informers } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
@@ -144,7 +143,7 @@ function nodeAddresses({ informers, nodeName }: ProxyConfig): readonly string[] 
   const node = informers
     .for(nodes, { fieldSelector: `metadata.name=${nodeName}` })
     .orEmpty.get(undefined, nodeName)
-  return (node?.status?.addresses ?? [])
+  return (node?.status.addresses ?? [])
     .filter(({ type, address }) => type === 'InternalIP' && !address.includes(':'))
     .map(({ address }) => address)
 }
@@ -236,7 +235,7 @@ class ProxyWorker implements Proxy {
     let facts = ''
     const nodeChanged = (node: Node) => {
       // Ignore heartbeats: only the zone and the pod CIDRs matter.
-      const now = `${zoneOf(node)} ${node.spec?.podCIDRs ?? node.spec?.podCIDR}`
+      const now = `${zoneOf(node)} ${node.spec.podCIDRs ?? node.spec.podCIDR}`
       if (now !== facts) touch()
       facts = now
     }

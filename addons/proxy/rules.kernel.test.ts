@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { EndpointSlice, Service } from '../../lib/api/types.ts'
+import type { EndpointSlice, Service } from '../../lib/api/persisted.ts'
 import { createNodeCrypto } from '../../lib/platform/node/crypto.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { createNodeProcesses } from '../../lib/platform/node/processes.ts'

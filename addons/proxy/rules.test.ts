@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { EndpointSlice, Service } from '../../lib/api/types.ts'
+import type { EndpointSlice, Service } from '../../lib/api/persisted.ts'
 import { type VirtualService, virtualServices } from './rules.ts'
 import { serviceOf, sliceOf } from './testing/objects.ts'
 
@@ -30,7 +30,7 @@ void t.test('headless, ExternalName and other proxies’ Services have no rules'
   t.same(
     rules(
       none,
-      none.map(({ metadata }) => sliceOf(metadata.name ?? '', [{ ip: '10.0.0.1' }])),
+      none.map(({ metadata }) => sliceOf(metadata.name, [{ ip: '10.0.0.1' }])),
     ),
     [],
   )

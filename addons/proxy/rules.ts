@@ -9,7 +9,8 @@
  * Source: `pkg/proxy/topology.go`, `pkg/proxy/endpointslicecache.go`, KEP-1669, KEP-2433, KEP-4444.
  */
 import { type IpFamily, parseIpAddress, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
-import type { Endpoint, EndpointSlice, Service, ServicePort } from '../../lib/api/types.ts'
+import type { EndpointSlice, Service } from '../../lib/api/persisted.ts'
+import type { Endpoint, ServicePort } from '../../lib/api/types.ts'
 
 export type Protocol = 'tcp' | 'udp' | 'sctp'
 
@@ -73,7 +74,7 @@ export function virtualServices(
     const clusterIp = clusterIpOf(service, node.family)
     if (clusterIp === undefined) continue
     const key = `${service.metadata.namespace}/${service.metadata.name}`
-    const ports = (service.spec?.ports ?? []).map((port) =>
+    const ports = (service.spec.ports ?? []).map((port) =>
       virtualService({ service, clusterIp, port, slices: slicesOf.get(key) ?? [], node }),
     )
     const isOwn = node.ownAddresses.includes(clusterIp)
@@ -84,8 +85,8 @@ export function virtualServices(
 
 /** Headless Services, ExternalName Services and those that another proxy serves have no rules. */
 function clusterIpOf({ metadata, spec }: Service, family: IpFamily): string | undefined {
-  if (spec?.type === 'ExternalName' || metadata.labels?.[otherProxyLabel] !== undefined) return undefined
-  return (spec?.clusterIPs ?? [spec?.clusterIP ?? '']).find((address) => isOf(family, address))
+  if (spec.type === 'ExternalName' || metadata.labels?.[otherProxyLabel] !== undefined) return undefined
+  return (spec.clusterIPs ?? [spec.clusterIP ?? '']).find((address) => isOf(family, address))
 }
 
 /** Slices of headless Services need no rules. */
@@ -134,27 +135,24 @@ function virtualService(options: {
   const candidates = candidatesFor(port, slices, node)
   const cluster = usable(narrowedByHints(candidates, node))
   const local = usable(candidates.filter(({ isLocal }) => isLocal))
-  const isExternal = spec?.type === 'NodePort' || spec?.type === 'LoadBalancer'
-  const externalPolicy = isExternal && spec?.externalTrafficPolicy === 'Local' ? 'Local' : 'Cluster'
+  const isExternal = spec.type === 'NodePort' || spec.type === 'LoadBalancer'
+  const externalPolicy = isExternal && spec.externalTrafficPolicy === 'Local' ? 'Local' : 'Cluster'
   const loadBalancerIps = loadBalancerIpsOf(service, family)
   return {
     id: `${metadata.namespace}/${metadata.name}/${protocol}/${port.name ?? ''}`,
     protocol,
     clusterIp,
     port: port.port,
-    externalIps: [
-      ...(spec?.externalIPs ?? []).filter((address) => isOf(family, address)),
-      ...loadBalancerIps,
-    ],
+    externalIps: [...(spec.externalIPs ?? []).filter((address) => isOf(family, address)), ...loadBalancerIps],
     nodePort: port.nodePort || undefined,
     affinitySeconds: affinityOf(service),
-    internal: spec?.internalTrafficPolicy === 'Local' ? local : cluster,
+    internal: spec.internalTrafficPolicy === 'Local' ? local : cluster,
     external: externalPolicy === 'Local' ? local : cluster,
     cluster,
     serving: candidates.filter((one) => one.isReady || one.isServing).map(({ ip, port }) => ({ ip, port })),
     externalPolicy,
     hasTargetsSomewhere: usable(candidates).length > 0,
-    sourceRanges: (spec?.loadBalancerSourceRanges ?? [])
+    sourceRanges: (spec.loadBalancerSourceRanges ?? [])
       .map((range) => range.trim())
       .filter((range) => isRangeOf(family, range)),
     guardedIps: loadBalancerIps,
@@ -222,14 +220,14 @@ function narrowedByHints(candidates: readonly Candidate[], node: NodeInfo): read
 }
 
 function loadBalancerIpsOf({ spec, status }: Service, family: IpFamily): readonly string[] {
-  if (spec?.type !== 'LoadBalancer') return []
-  return (status?.loadBalancer?.ingress ?? [])
+  if (spec.type !== 'LoadBalancer') return []
+  return (status.loadBalancer?.ingress ?? [])
     .filter(({ ip, ipMode }) => ip !== undefined && isOf(family, ip) && ipMode !== 'Proxy')
     .map(({ ip = '' }) => ip)
 }
 
 function affinityOf({ spec }: Service): number | undefined {
-  if (spec?.sessionAffinity !== 'ClientIP') return undefined
+  if (spec.sessionAffinity !== 'ClientIP') return undefined
   return spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? defaultAffinitySeconds
 }
 

@@ -17,7 +17,7 @@ export async function findObject<T>(
   kind: StoredKind<T>,
   namespace: string,
   name: string,
-): Promise<Persisted<T & KubeObject> | undefined> {
+): Promise<(Persisted<T> & KubeObject) | undefined> {
   const key = objectKey(kind, namespace, name)
   const cacher = lookup.cachers.for(kind)
   const cached = cacher.isReady ? cacher.get(key) : undefined
@@ -31,7 +31,7 @@ export async function listObjectsOf<T>(
   lookup: Lookup,
   kind: StoredKind<T>,
   namespace: string | undefined,
-): Promise<readonly Persisted<T & KubeObject>[]> {
+): Promise<readonly (Persisted<T> & KubeObject)[]> {
   await lookup.cachers.stale(kind)
   return lookup.cachers.objectsOf(kind, namespace)
 }

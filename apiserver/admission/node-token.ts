@@ -38,7 +38,7 @@ export async function tokenProblem(
   if (!pod) return `pod ${JSON.stringify(reference.name)} not found`
   if (reference.uid !== pod.metadata.uid)
     return `the UID in the bound object reference (${reference.uid}) does not match the UID in record. The object might have been deleted and then recreated`
-  if (pod.spec?.nodeName !== node) return 'node requested token bound to a pod scheduled on a different node'
+  if (pod.spec.nodeName !== node) return 'node requested token bound to a pod scheduled on a different node'
   return await audienceProblem(parts, attributes, pod, spec?.audiences ?? [])
 }
 
@@ -70,7 +70,7 @@ async function audienceProblem(
 
 /** Whether one of the pod's volumes, or its CSI driver, uses the audience. '' means the API server. */
 async function usesAudience(parts: NodeTokenParts, pod: Pod, audience: string): Promise<boolean> {
-  const volumes = pod.spec?.volumes ?? []
+  const volumes = pod.spec.volumes ?? []
   const isProjected = volumes
     .flatMap((volume) => volume.projected?.sources ?? [])
     .some(({ serviceAccountToken: token }) => token && (token.audience ?? '') === audience)
@@ -87,11 +87,11 @@ async function usesAudience(parts: NodeTokenParts, pod: Pod, audience: string): 
 /** Returns the CSI driver of an inline volume, or of the PersistentVolume bound to the volume's claim. */
 async function driverOf(parts: Lookup, pod: Pod, volume: Volume): Promise<string | undefined> {
   if (volume.csi) return volume.csi.driver
-  const { name, namespace = '' } = pod.metadata
+  const { name, namespace } = pod.metadata
   const [claimName] = claimNames(name, { containers: [], volumes: [volume] })
   if (claimName === undefined) return undefined
   const claim = await findObject(parts, persistentVolumeClaims, namespace, claimName)
-  const volumeName = claim && claim.spec?.volumeName
+  const volumeName = claim && claim.spec.volumeName
   const found = volumeName ? await findObject(parts, persistentVolumes, '', volumeName) : undefined
-  return found && found.spec?.csi?.driver
+  return found && found.spec.csi?.driver
 }

@@ -1,5 +1,7 @@
 /** Tests API aggregation: proxying, discovery and availability. */
 import t from 'tap'
+import type { APIService, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted } from '../../lib/api/testing/persisted-meta.ts'
 import type { HttpRequest } from '../../lib/platform/network.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import { keyText } from '../storage/keys.ts'
@@ -155,15 +157,17 @@ void t.test("a CRD's versions have priority 100 beside an aggregated version of 
 
 void t.test('any group except apiregistration.k8s.io can be delegated', (t) => {
   const given = (group: string) =>
-    remoteApiOf({
-      apiVersion: 'apiregistration.k8s.io/v1',
-      kind: 'APIService',
-      metadata: { name: `v1.${group}` },
-      spec: {
-        ...{ group, version: 'v1', groupPriorityMinimum: 1, versionPriority: 1 },
-        service: { namespace: 'default', name: 'other' },
-      },
-    })?.group
+    remoteApiOf(
+      persisted<Unsaved<APIService>>({
+        apiVersion: 'apiregistration.k8s.io/v1',
+        kind: 'APIService',
+        metadata: { name: `v1.${group}` },
+        spec: {
+          ...{ group, version: 'v1', groupPriorityMinimum: 1, versionPriority: 1 },
+          service: { namespace: 'default', name: 'other' },
+        },
+      }),
+    )?.group
   t.same(['metrics.k8s.io', 'apiregistration.k8s.io'].map(given), ['metrics.k8s.io', undefined])
   t.end()
 })

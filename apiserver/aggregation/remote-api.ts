@@ -3,8 +3,8 @@
  * Source: kube-aggregator pkg/controllers/status/remote (condition reasons and messages).
  */
 import { fieldOf, isArray, isObject, type JsonObject, trusted } from '../../lib/api/meta/json.ts'
-import type { Named } from '../../lib/api/persisted.ts'
-import type { APIResourceList, APIService, APIServiceCondition } from '../../lib/api/types.ts'
+import type { APIService } from '../../lib/api/persisted.ts'
+import type { APIResourceList, APIServiceCondition } from '../../lib/api/types.ts'
 import type { TlsIdentity } from '../../lib/platform/network.ts'
 import { fromBase64 } from '../../lib/platform/encoding/base64.ts'
 
@@ -25,9 +25,9 @@ const portDefault = 443
 const ownGroup = 'apiregistration.k8s.io'
 
 /** Returns undefined for a local APIService. */
-export function remoteApiOf({ metadata, spec }: Named<APIService>): RemoteApi | undefined {
-  const reference = spec?.service
-  if (spec === undefined || reference === undefined || spec.group === ownGroup) return undefined
+export function remoteApiOf({ metadata, spec }: APIService): RemoteApi | undefined {
+  const reference = spec.service
+  if (reference === undefined || spec.group === ownGroup) return undefined
   const { caBundle = '', insecureSkipTLSVerify } = spec
   return {
     name: metadata.name,
@@ -42,8 +42,8 @@ export function remoteApiOf({ metadata, spec }: Named<APIService>): RemoteApi | 
       ...(caBundle === '' ? {} : { certificateAuthority: new TextDecoder().decode(fromBase64(caBundle)) }),
       ...(insecureSkipTLSVerify === true ? { isUnverified: true } : {}),
     },
-    groupPriority: spec.groupPriorityMinimum ?? 0,
-    versionPriority: spec.versionPriority ?? 0,
+    groupPriority: spec.groupPriorityMinimum,
+    versionPriority: spec.versionPriority,
   }
 }
 
@@ -101,8 +101,8 @@ export function availability(
   const wanted = checkResult.isAvailable
     ? { type: 'Available', status: 'True', reason: 'Passed', message: 'all checks passed' }
     : { type: 'Available', status: 'False', reason: checkResult.reason, message: checkResult.message }
-  const others = (status?.conditions ?? []).filter(({ type }) => type !== wanted.type)
-  const present = status?.conditions?.find(({ type }) => type === wanted.type)
+  const others = (status.conditions ?? []).filter(({ type }) => type !== wanted.type)
+  const present = status.conditions?.find(({ type }) => type === wanted.type)
   if (
     present?.status === wanted.status &&
     present.reason === wanted.reason &&

@@ -12,11 +12,10 @@ import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import { isMirrorPod } from '../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
-import type { Pod } from '../../lib/api/persisted.ts'
+import type { PersistentVolume, Pod } from '../../lib/api/persisted.ts'
 import { claimNamesOf } from '../../lib/api/resource/pod-claims.ts'
 import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
 import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
-import type { PersistentVolume } from '../../lib/api/types.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import { collectionPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
@@ -75,17 +74,17 @@ async function isRelated(read: Read, node: string, object: NamedObject): Promise
   const { resource, namespace, name } = object
   switch (resource) {
     case 'pods':
-      return (await podsOf(read, node, namespace)).some((pod) => pod.metadata?.name === name)
+      return (await podsOf(read, node, namespace)).some((pod) => pod.metadata.name === name)
     case 'persistentvolumeclaims':
       return await hasClaim(read, node, { namespace, name })
     case 'persistentvolumes': {
-      const found = (await volumes(read)).find((volume) => volume.metadata?.name === name)
+      const found = (await volumes(read)).find((volume) => volume.metadata.name === name)
       return found !== undefined && (await hasVolume(read, node, found))
     }
     case 'volumeattachments':
       return (await read(volumeAttachments, undefined))
         .map((stored) => asKind('VolumeAttachment', stored.object()))
-        .some((attachment) => attachment.metadata?.name === name && attachment.spec.nodeName === node)
+        .some((attachment) => attachment.metadata.name === name && attachment.spec.nodeName === node)
     case 'resourceclaims':
       return (await grantingPodsOf(read, node, namespace)).some((pod) => claimNamesOf(pod).includes(name))
     case 'resourceslices':
@@ -103,7 +102,7 @@ async function podsOf(read: Read, node: string, namespace: string): Promise<read
   if (namespace === '') return []
   return (await read(pods, namespace, node))
     .map((stored) => asKind('Pod', stored.object()))
-    .filter((pod) => pod.spec?.nodeName === node)
+    .filter((pod) => pod.spec.nodeName === node)
 }
 
 /** Returns the node's pods, excluding mirror pods. */
@@ -113,7 +112,7 @@ async function grantingPodsOf(read: Read, node: string, namespace: string): Prom
 
 async function hasPodThatRefers(read: Read, node: string, object: NamedObject): Promise<boolean> {
   const own = await grantingPodsOf(read, node, object.namespace)
-  return own.some(({ spec }) => spec !== undefined && refersTo(spec, object))
+  return own.some(({ spec }) => refersTo(spec, object))
 }
 
 async function hasClaim(
@@ -122,9 +121,7 @@ async function hasClaim(
   claim: { readonly namespace?: string | undefined; readonly name?: string | undefined },
 ): Promise<boolean> {
   const own = await grantingPodsOf(read, node, claim.namespace ?? '')
-  return own.some(
-    ({ metadata, spec }) => spec !== undefined && claimNames(metadata.name, spec).includes(claim.name ?? ''),
-  )
+  return own.some(({ metadata, spec }) => claimNames(metadata.name, spec).includes(claim.name ?? ''))
 }
 
 async function volumes(read: Read): Promise<readonly PersistentVolume[]> {
@@ -134,7 +131,7 @@ async function volumes(read: Read): Promise<readonly PersistentVolume[]> {
 }
 
 async function hasVolume(read: Read, node: string, volume: PersistentVolume): Promise<boolean> {
-  const claim = volume.spec?.claimRef
+  const claim = volume.spec.claimRef
   return claim !== undefined && (await hasClaim(read, node, claim))
 }
 

@@ -4,10 +4,10 @@
  * Source: k8s.io/kubernetes pkg/api/v1/pod/util.go (VisitPodSecretNames, HasAPIObjectReference),
  * pkg/api/v1/persistentvolume/util.go.
  */
+import type { PersistentVolume } from '../../lib/api/persisted.ts'
 import type {
   Container,
   LocalObjectReference,
-  PersistentVolume,
   PodSpec,
   SecretReference,
   Volume,
@@ -95,20 +95,20 @@ function containersOf(spec: PodSpec): readonly Pick<Container, 'env' | 'envFrom'
 /** Returns the Secrets needed to mount a volume. Excludes those used only by controllers. */
 export function volumeSecrets(volume: PersistentVolume): readonly SecretReference[] {
   const { spec } = volume
-  const namespace = spec?.claimRef?.namespace
-  const azure = spec?.azureFile
+  const namespace = spec.claimRef?.namespace
+  const azure = spec.azureFile
   const references: readonly (SecretReference | undefined)[] = [
     azure && { name: azure.secretName, namespace: azure.secretNamespace },
-    spec?.cephfs?.secretRef,
-    spec?.cinder?.secretRef,
-    spec?.csi?.nodeExpandSecretRef,
-    spec?.csi?.nodePublishSecretRef,
-    spec?.csi?.nodeStageSecretRef,
-    spec?.flexVolume?.secretRef,
-    spec?.iscsi?.secretRef,
-    spec?.rbd?.secretRef,
-    spec?.scaleIO?.secretRef,
-    spec?.storageos?.secretRef,
+    spec.cephfs?.secretRef,
+    spec.cinder?.secretRef,
+    spec.csi?.nodeExpandSecretRef,
+    spec.csi?.nodePublishSecretRef,
+    spec.csi?.nodeStageSecretRef,
+    spec.flexVolume?.secretRef,
+    spec.iscsi?.secretRef,
+    spec.rbd?.secretRef,
+    spec.scaleIO?.secretRef,
+    spec.storageos?.secretRef,
   ]
   return references
     .map((reference) =>

@@ -166,7 +166,7 @@ async function setStatus(parts: Parts, name: string, wanted: FlowSchema): Promis
   }
 }
 
-async function listOf<T>(parts: Parts, kind: StoredKind<T>): Promise<readonly Persisted<T & KubeObject>[]> {
+async function listOf<T>(parts: Parts, kind: StoredKind<T>): Promise<readonly (Persisted<T> & KubeObject)[]> {
   const { objects } = await parts.storage.list({ prefix: kindPrefix(kind) })
   return objects.map((stored) => stored.objectOf(kind))
 }

@@ -87,7 +87,7 @@ export class CacherSet {
   }
 
   /** The objects of a loaded cache, in one namespace or in all. They may be stale. */
-  objectsOf<T>(kind: StoredKind<T>, namespace?: string): readonly Persisted<T & KubeObject>[] {
+  objectsOf<T>(kind: StoredKind<T>, namespace?: string): readonly (Persisted<T> & KubeObject)[] {
     return this.for(kind)
       .list(collectionPrefix(kind, namespace))
       .map((stored) => stored.objectOf(kind))

@@ -7,6 +7,7 @@
  */
 import type { KubeObject } from '../../lib/api/kind.ts'
 import { judge } from '../../lib/api/leniency.ts'
+import { withReturnedFields } from '../../lib/api/meta/go-form.ts'
 import { fieldOf, isObject, withFields } from '../../lib/api/meta/json.ts'
 import { generateName } from '../../lib/api/meta/names.ts'
 import {
@@ -118,8 +119,9 @@ async function prepareCreate(
   ])
   if (problems.length > 0)
     throw invalid({ group: kind.group, resource: kind.kind }, object.metadata.name ?? '', problems)
-  assert(isIdentified(object), 'a new object passed validation without a name or uid')
-  return { validated: object, withoutDefaults: removerOfDefaults(prepared.status, object.status) }
+  const validated = withReturnedFields(object, kind.definition)
+  assert(isIdentified(validated), 'a new object passed validation without a name or uid')
+  return { validated, withoutDefaults: removerOfDefaults(prepared.status, object.status) }
 }
 
 /**

@@ -35,7 +35,7 @@ export async function addedRanges(storage: ObjectStorage, family: IpFamily): Pro
             "it was deleted after the Service's IP was allocated; try again",
           )
     const parent = { key: stored.key, revision: stored.revision, isConfirmed: true, refusalBy }
-    return (spec?.cidrs ?? [])
+    return (spec.cidrs ?? [])
       .map((cidr) => {
         const block = parseIpBlock(cidr)
         return block?.family === family ? { cidr, family, block, parent } : undefined

@@ -11,6 +11,7 @@
 import type { Features } from '../../lib/api/features.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
 import { judge } from '../../lib/api/leniency.ts'
+import { withReturnedFields } from '../../lib/api/meta/go-form.ts'
 import { inFormOf } from '../../lib/api/meta/same-form.ts'
 import { ApiError, conflict, invalid, notFound } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
@@ -160,7 +161,10 @@ async function prepareUpdate(
     ...metadataUpdateProblems(object, current),
     ...problemsOf(release, scope, object, current),
   ])
-  if (problems.length === 0 && isSameObject(object, current)) return object
+  const complete = withReturnedFields(object, kind.definition)
+  // A part that an earlier release stored without those fields keeps its form, so that no rollout starts.
+  const result = complete === object ? object : inFormOf(kind.definition, complete, current)
+  if (problems.length === 0 && isSameObject(result, current)) return result
   throw invalid({ group: kind.group, resource: kind.kind }, attempt.name, problems)
 }
 

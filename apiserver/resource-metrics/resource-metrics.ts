@@ -58,7 +58,7 @@ async function subjects<T>(
   parts: Parts,
   request: ResourceExchange,
   kind: StoredKind<T>,
-): Promise<readonly Persisted<T & KubeObject>[]> {
+): Promise<readonly (Persisted<T> & KubeObject)[]> {
   const { name, namespace, query } = request.info
   const selector = parseLabelSelector(query.get('labelSelector') ?? '')
   const { objects } = await parts.storage.present(collectionPrefix(kind, namespace))
@@ -88,7 +88,7 @@ async function podMetrics(parts: Parts, request: ResourceExchange): Promise<read
   const found = await subjects(parts, request, podKind)
   const placed = found
     .map((pod) => {
-      const nodeName = pod.spec?.nodeName
+      const nodeName = pod.spec.nodeName
       return nodeName === undefined ? undefined : { pod, nodeName }
     })
     .filter(isDefined)

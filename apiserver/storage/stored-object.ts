@@ -9,6 +9,7 @@ import type { KubeObject, Resource } from '../../lib/api/kind.ts'
 import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { escapeJson, trusted, withFields } from '../../lib/api/meta/json.ts'
 import { isEnvelope } from '../../lib/api/meta/protobuf.ts'
+import { withSpecAndStatus } from '../../lib/api/meta/spec-and-status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import type { KeyValue } from '../../store/client/store-client.ts'
 import { keyText } from './keys.ts'
@@ -80,7 +81,7 @@ export class StoredObject {
    * @throws SyntaxError if the value is malformed; ApiError 500 if it could not be decrypted
    */
   object(): Persisted<KubeObject> {
-    this.#object ??= withResourceVersion(this.#decode(), this.revision)
+    this.#object ??= withResourceVersion(withSpecAndStatus(this.#decode()), this.revision)
     return this.#object
   }
 
@@ -92,7 +93,7 @@ export class StoredObject {
   }
 
   /** `object()`, typed as the kind that the key belongs to. The version is not converted. */
-  objectOf<T>(_kind: Pick<Resource<T>, '__type'>): Persisted<T & KubeObject> {
+  objectOf<T>(_kind: Pick<Resource<T>, '__type'>): Persisted<T> & KubeObject {
     return trusted(this.object())
   }
 

@@ -101,26 +101,24 @@ export function bind(
   if (pod.metadata.deletionTimestamp !== undefined)
     throw conflict(kind, name, `pod ${name} is being deleted, cannot be assigned to a host`)
   const { spec, status } = asKind('Pod', pod)
-  const present = spec?.nodeName ?? ''
+  const present = spec.nodeName ?? ''
   sometimes('binding: a pod is already bound', present !== '')
   if (present !== '')
     throw conflict(kind, name, `pod ${name} is already assigned to node ${JSON.stringify(present)}`)
-  if ((spec?.schedulingGates ?? []).length > 0)
+  if ((spec.schedulingGates ?? []).length > 0)
     throw conflict(kind, name, `pod ${name} has non-empty .spec.schedulingGates`)
   const scheduled = { type: 'PodScheduled', status: 'True' } as const
-  const conditions: readonly PodCondition[] = setCondition(status?.conditions ?? [], scheduled, nowText)
+  const conditions: readonly PodCondition[] = setCondition(status.conditions ?? [], scheduled, nowText)
   const labels =
     gates.PodTopologyLabelsAdmission && binding.labels
       ? { ...pod.metadata.labels, ...binding.labels }
       : pod.metadata.labels
-  const nominatedNodeName = gates.ClearingNominatedNodeNameAfterBinding
-    ? undefined
-    : status?.nominatedNodeName
+  const nominatedNodeName = gates.ClearingNominatedNodeNameAfterBinding ? undefined : status.nominatedNodeName
   return {
     ...pod,
     metadata: { ...withFields(pod.metadata, { labels }), annotations: mergedAnnotations(pod, binding) },
     spec: { ...spec, nodeName: binding.node },
-    status: withFields(status ?? {}, { conditions, nominatedNodeName }),
+    status: withFields(status, { conditions, nominatedNodeName }),
   }
 }
 

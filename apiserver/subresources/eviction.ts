@@ -19,10 +19,10 @@ import {
   tooManyRequests,
 } from '../../lib/api/meta/status.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
-import type { Named, Persisted } from '../../lib/api/persisted.ts'
+import type { Named, Persisted, Pod, PodDisruptionBudget } from '../../lib/api/persisted.ts'
 import { podDisruptionBudgets } from '../../lib/api/policy/pod-disruption-budget.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
-import type { Pod, PodCondition, PodDisruptionBudget } from '../../lib/api/types.ts'
+import type { PodCondition } from '../../lib/api/types.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
@@ -105,11 +105,11 @@ function withDisruptionTarget(pod: Pod, nowText: string): KubeObject {
   const target: PodCondition = {
     type: 'DisruptionTarget',
     status: 'True',
-    observedGeneration: findCondition(pod.status?.conditions, 'DisruptionTarget')?.observedGeneration,
+    observedGeneration: findCondition(pod.status.conditions, 'DisruptionTarget')?.observedGeneration,
     reason: 'EvictionByEvictionAPI',
     message: 'Eviction API: evicting',
   }
-  const conditions = setCondition(pod.status?.conditions, target, nowText)
+  const conditions = setCondition(pod.status.conditions, target, nowText)
   return { ...pod, status: { ...pod.status, conditions } }
 }
 
@@ -130,7 +130,7 @@ async function spendBudgets(
 ): Promise<boolean> {
   const typed = asKind('Pod', pod)
   if (isPodTerminal(typed) || isPodTerminating(typed)) return false
-  if (typed.status?.phase === 'Pending') return true
+  if (typed.status.phase === 'Pending') return true
   const { storage, registry, platform } = parts
   const kind = anyKind(podDisruptionBudgets)
   const prefix = collectionPrefix(kind, request.info.namespace)
@@ -139,7 +139,7 @@ async function spendBudgets(
     .map((stored) => stored.object())
     .filter((budget) =>
       matchesLabels(
-        labelSelectorFrom(asKind('PodDisruptionBudget', budget).spec?.selector),
+        labelSelectorFrom(asKind('PodDisruptionBudget', budget).spec.selector),
         pod.metadata.labels,
       ),
     )
@@ -169,8 +169,8 @@ async function spendBudgets(
  */
 function canEvictUnready(pod: Pod, { spec, status }: PodDisruptionBudget): boolean {
   if (isPodReady(pod)) return false
-  if (spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true
-  return status !== undefined && status.desiredHealthy > 0 && status.currentHealthy >= status.desiredHealthy
+  if (spec.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true
+  return status.desiredHealthy > 0 && status.currentHealthy >= status.desiredHealthy
 }
 
 /** Decrements `disruptionsAllowed`. @throws ApiError 429 if the budget is exhausted */

@@ -29,20 +29,18 @@ export async function findSubject(
 /** Returns the requested container, or else the pod's only or default container. @throws ApiError 400 */
 export function containerOf(pod: Persisted<KubeObject>, requested: string | null): string {
   const { spec, metadata } = asKind('Pod', pod)
-  const all = [
-    ...(spec?.containers ?? []),
-    ...(spec?.initContainers ?? []),
-    ...(spec?.ephemeralContainers ?? []),
-  ].map((container) => container.name)
+  const all = [...spec.containers, ...(spec.initContainers ?? []), ...(spec.ephemeralContainers ?? [])].map(
+    (container) => container.name,
+  )
   const podName = metadata.name
   if (requested) {
     if (all.includes(requested)) return requested
     throw badRequest(`container ${requested} is not valid for pod ${podName}`)
   }
-  const [only, ...more] = (spec?.containers ?? []).map((container) => container.name)
+  const [only, ...more] = spec.containers.map((container) => container.name)
   if (only !== undefined && more.length === 0) return only
   throw badRequest(
-    `a container name must be specified for pod ${podName}, choose one of: [${(spec?.containers ?? []).map((container) => container.name).join(' ')}]`,
+    `a container name must be specified for pod ${podName}, choose one of: [${spec.containers.map((container) => container.name).join(' ')}]`,
   )
 }
 
@@ -70,12 +68,12 @@ export async function kubeletAddress(
   const stored = await parts.storage.get(objectKey(nodes, '', name))
   if (!stored) throw notFound(nodes, name)
   const { status } = asKind('Node', stored.object())
-  const addresses = status?.addresses ?? []
+  const addresses = status.addresses ?? []
   const address = (parts.config.kubeletAddressTypes ?? dialable)
     .map((type) => addresses.find((candidate) => candidate.type === type)?.address)
     .find((candidate) => candidate !== undefined)
   if (address === undefined) throw internalError(`node ${name} has reported no address yet`)
-  const port = status?.daemonEndpoints?.kubeletEndpoint?.Port || kubeletPortDefault
+  const port = status.daemonEndpoints?.kubeletEndpoint?.Port || kubeletPortDefault
   return { host: address, port }
 }
 

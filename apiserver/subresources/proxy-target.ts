@@ -9,7 +9,7 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import { badRequest, serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
-import type { EndpointSlice } from '../../lib/api/types.ts'
+import type { EndpointSlice } from '../../lib/api/persisted.ts'
 import { formatAddress, type HttpClient } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { isSimulatedAddress } from '../simulated-pods.ts'
@@ -105,7 +105,7 @@ async function serviceUrl(parts: Parts, request: ResourceExchange, target: Targe
   const { objects } = await parts.storage.list({ prefix: collectionPrefix(endpointSlices, namespace) })
   const choices = objects
     .map((stored) => asKind('EndpointSlice', stored.object()))
-    .filter((slice) => slice.metadata?.labels?.['kubernetes.io/service-name'] === target.name)
+    .filter((slice) => slice.metadata.labels?.['kubernetes.io/service-name'] === target.name)
     .flatMap((slice) => backendsOf(slice, wanted.name ?? ''))
   const start = choices.length === 0 ? 0 : parts.registry.random.int(choices.length)
   let simulatedPod: string | undefined

@@ -5,6 +5,7 @@
 import type { KubeObject } from '../../lib/api/kind.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import type { FieldSelector } from '../../lib/api/meta/field-selector.ts'
+import { withReturnedFields } from '../../lib/api/meta/go-form.ts'
 import { fieldOf } from '../../lib/api/meta/json.ts'
 import { badRequest, invalid } from '../../lib/api/meta/status.ts'
 import type {
@@ -33,7 +34,7 @@ export async function createReview(parts: Parts, request: ResourceExchange): Pro
   const problems = kind.validateCreate?.(review, parts.features) ?? []
   if (problems.length > 0) throw invalid({ group: kind.group, resource: kind.kind }, '', problems)
   const status = await statusOf(parts, request, review)
-  return encodedResponse(representation, 201, { ...review, status })
+  return encodedResponse(representation, 201, withReturnedFields({ ...review, status }, kind.definition))
 }
 
 async function statusOf(

@@ -90,7 +90,9 @@ void t.test("a built-in list's items have a type unless the cluster names a rele
 
 void t.test('a protobuf list joined from its items equals the JSON list encoded as a whole', async (t) => {
   for (const kind of listed) {
-    const objects = objectsOf(kind, 2)
+    const objects = objectsOf(kind, 2).map(
+      (one) => new StoredObject(one.key, one.revision, encodeForStore(one.object())),
+    )
     const whole = encode(
       JSON.parse((await list(kind, jsonMediaType, objects)).body.toString()),
       protobufMediaType,

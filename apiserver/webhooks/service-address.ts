@@ -76,7 +76,7 @@ export function serviceResolver(lookup: Lookup, random: Random): ResolveService 
     const found = await findObject(lookup, services, namespace, name)
     if (found === undefined) throw new ServiceUnreachable(`service ${JSON.stringify(name)} not found`)
     const { metadata, spec } = found
-    const wanted = (spec?.ports ?? []).find((candidate) => candidate.port === port)
+    const wanted = (spec.ports ?? []).find((candidate) => candidate.port === port)
     if (wanted === undefined) {
       throw new ServiceUnreachable(`no service port ${port} found for service ${JSON.stringify(name)}`)
     }

@@ -76,11 +76,11 @@ async function runWhy(shell: Shell, name: string, flags: WhyFlags): Promise<numb
     const config = flags.config ?? found?.cluster.schedulerConfig
     const report: WhyReport = {
       pod: `${namespace}/${name}`,
-      node: pod.spec?.nodeName || undefined,
-      nominatedNode: pod.status?.nominatedNodeName || undefined,
-      gates: (pod.spec?.schedulingGates ?? []).map((gate) => gate.name),
-      message: findCondition(pod.status?.conditions, 'PodScheduled')?.message,
-      schedulerName: pod.spec?.schedulerName,
+      node: pod.spec.nodeName || undefined,
+      nominatedNode: pod.status.nominatedNodeName || undefined,
+      gates: (pod.spec.schedulingGates ?? []).map((gate) => gate.name),
+      message: findCondition(pod.status.conditions, 'PodScheduled')?.message,
+      schedulerName: pod.spec.schedulerName,
       recordedAt: recorded?.time,
       explanation: recorded?.explanation ?? (await dryRun({ platform, client, pod, config })),
     }

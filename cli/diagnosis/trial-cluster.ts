@@ -142,11 +142,11 @@ async function runPod(
   for (;;) {
     const pod = await api.get(metadata.name)
     if (isDone(pod)) return pod
-    const { waiting, terminated } = pod.status?.containerStatuses?.[0]?.state ?? {}
-    const message = (terminated ?? waiting)?.message ?? pod.status?.message
-    const hasFailed = pod.status?.phase === 'Failed' || /Err|Invalid|BackOff/.test(waiting?.reason ?? '')
+    const { waiting, terminated } = pod.status.containerStatuses?.[0]?.state ?? {}
+    const message = (terminated ?? waiting)?.message ?? pod.status.message
+    const hasFailed = pod.status.phase === 'Failed' || /Err|Invalid|BackOff/.test(waiting?.reason ?? '')
     if (hasFailed || platform.clock.monotonicMs() > deadlineMs)
-      throw new Error(message ?? `pod ${metadata.name} is ${waiting?.reason ?? pod.status?.phase}`)
+      throw new Error(message ?? `pod ${metadata.name} is ${waiting?.reason ?? pod.status.phase}`)
     await sleep(platform.clock, pollMs)
   }
 }

@@ -1,8 +1,11 @@
 import t from 'tap'
+import type { Deployment, Pod, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted } from '../../lib/api/testing/persisted-meta.ts'
 import type { ContainerStatus, PodStatus } from '../../lib/api/types.ts'
 import { deploymentHealth, podHealth } from './object-rows.ts'
 
-const healthOf = (status: PodStatus) => podHealth({ apiVersion: 'v1', kind: 'Pod', metadata: {}, status })
+const healthOf = (status: PodStatus) =>
+  podHealth(persisted<Unsaved<Pod>>({ apiVersion: 'v1', kind: 'Pod', metadata: {}, status }))
 const withContainer = (fields: Partial<ContainerStatus>) =>
   healthOf({
     containerStatuses: [{ name: 'web', image: '', imageID: '', ready: false, restartCount: 0, ...fields }],
@@ -27,7 +30,14 @@ void t.test('a failing pod has a reason, and a starting pod is not reported as f
 void t.test('a Deployment shows why its pods were rejected', async (t) => {
   const conditions = [{ type: 'ReplicaFailure', status: 'True', message: 'exceeded quota' }]
   t.match(
-    deploymentHealth({ apiVersion: 'apps/v1', kind: 'Deployment', metadata: {}, status: { conditions } }),
+    deploymentHealth(
+      persisted<Unsaved<Deployment>>({
+        apiVersion: 'apps/v1',
+        kind: 'Deployment',
+        metadata: {},
+        status: { conditions },
+      }),
+    ),
     { tone: 'bad', why: 'exceeded quota' },
   )
 })

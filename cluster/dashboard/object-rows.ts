@@ -2,35 +2,28 @@
 import { podStatusText } from '../../lib/api/core/pod-columns.ts'
 import { isPodReady, isPodTerminating, podCondition } from '../../lib/api/core/pod-conditions.ts'
 import { findCondition, isConditionTrue } from '../../lib/api/meta/conditions.ts'
-import type {
-  ContainerStatus,
-  DaemonSet,
-  Deployment,
-  Job,
-  Node,
-  Pod,
-  StatefulSet,
-} from '../../lib/api/types.ts'
+import type { DaemonSet, Deployment, Job, Node, Pod, StatefulSet } from '../../lib/api/persisted.ts'
+import type { ContainerStatus } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ObjectRow } from './protocol.ts'
 
 export type Health = Omit<ObjectRow, 'uid' | 'kind' | 'namespace' | 'name'>
 
 export function podHealth(pod: Pod): Health {
-  const containers = [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])]
+  const containers = [...(pod.status.initContainerStatuses ?? []), ...(pod.status.containerStatuses ?? [])]
   const facts = {
     status: podStatusText(pod),
-    node: pod.spec?.nodeName,
+    node: pod.spec.nodeName,
     restarts: containers.reduce((sum, { restartCount }) => sum + (restartCount ?? 0), 0),
   }
-  if (pod.status?.phase === 'Succeeded' || isPodTerminating(pod)) return { ...facts, tone: 'plain' }
+  if (pod.status.phase === 'Succeeded' || isPodTerminating(pod)) return { ...facts, tone: 'plain' }
   if (isPodReady(pod)) return { ...facts, tone: 'good' }
   const scheduled = podCondition(pod, 'PodScheduled')
   if (scheduled?.status === 'False')
     return { ...facts, tone: scheduled.reason === 'Unschedulable' ? 'bad' : 'warn', why: scheduled.message }
   const [failure] = containers.map((container) => failureOf(container)).filter(isDefined)
-  if (failure !== undefined || pod.status?.phase === 'Failed')
-    return { ...facts, tone: 'bad', why: pod.status?.message ?? failure }
+  if (failure !== undefined || pod.status.phase === 'Failed')
+    return { ...facts, tone: 'bad', why: pod.status.message ?? failure }
   const why = facts.node ? podCondition(pod, 'Ready')?.message : 'waiting to be scheduled'
   return { ...facts, tone: 'warn', why }
 }
@@ -45,17 +38,17 @@ function failureOf({ name, state, lastState }: ContainerStatus): string | undefi
 }
 
 export function nodeHealth({ spec, status }: Node): Health {
-  const ready = findCondition(status?.conditions, 'Ready')
+  const ready = findCondition(status.conditions, 'Ready')
   if (ready?.status !== 'True') return { status: 'NotReady', tone: 'bad', why: ready?.message }
-  const pressure = status?.conditions?.find((one) => one.type.endsWith('Pressure') && one.status === 'True')
+  const pressure = status.conditions?.find((one) => one.type.endsWith('Pressure') && one.status === 'True')
   if (pressure) return { status: pressure.type, tone: 'warn', why: pressure.message }
-  if (spec?.unschedulable) return { status: 'SchedulingDisabled', tone: 'warn', why: 'cordoned' }
+  if (spec.unschedulable) return { status: 'SchedulingDisabled', tone: 'warn', why: 'cordoned' }
   return { status: 'Ready', tone: 'good' }
 }
 
 export function deploymentHealth({ spec, status }: Deployment): Health {
-  const health = readiness({ ready: status?.readyReplicas, wanted: spec?.replicas })
-  const failure = status?.conditions?.find(
+  const health = readiness({ ready: status.readyReplicas, wanted: spec.replicas })
+  const failure = status.conditions?.find(
     (one) =>
       (one.type === 'ReplicaFailure' && one.status === 'True') || one.reason === 'ProgressDeadlineExceeded',
   )
@@ -63,19 +56,19 @@ export function deploymentHealth({ spec, status }: Deployment): Health {
 }
 
 export function statefulSetHealth({ spec, status }: StatefulSet): Health {
-  return readiness({ ready: status?.readyReplicas, wanted: spec?.replicas })
+  return readiness({ ready: status.readyReplicas, wanted: spec.replicas })
 }
 
 export function daemonSetHealth({ status }: DaemonSet): Health {
-  return readiness({ ready: status?.numberReady, wanted: status?.desiredNumberScheduled })
+  return readiness({ ready: status.numberReady, wanted: status.desiredNumberScheduled })
 }
 
 export function jobHealth({ spec, status }: Job): Health {
-  const failed = findCondition(status?.conditions, 'Failed')
+  const failed = findCondition(status.conditions, 'Failed')
   if (failed?.status === 'True') return { status: 'Failed', tone: 'bad', why: failed.message }
-  if (isConditionTrue(status?.conditions, 'Complete')) return { status: 'Complete', tone: 'plain' }
-  if (spec?.suspend) return { status: 'Suspended', tone: 'plain' }
-  return { status: `${status?.succeeded ?? 0}/${spec?.completions ?? 1} done`, tone: 'good' }
+  if (isConditionTrue(status.conditions, 'Complete')) return { status: 'Complete', tone: 'plain' }
+  if (spec.suspend) return { status: 'Suspended', tone: 'plain' }
+  return { status: `${status.succeeded ?? 0}/${spec.completions ?? 1} done`, tone: 'good' }
 }
 
 function readiness({ ready = 0, wanted = 0 }: { readonly ready?: number; readonly wanted?: number }): Health {

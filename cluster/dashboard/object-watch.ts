@@ -9,8 +9,8 @@ import { nodes } from '../../lib/api/core/node.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import type { Resource } from '../../lib/api/kind.ts'
 import { deepEqual, fieldOf } from '../../lib/api/meta/json.ts'
-import type { Persisted } from '../../lib/api/persisted.ts'
-import type { Event, Lease } from '../../lib/api/types.ts'
+import type { Lease, Persisted } from '../../lib/api/persisted.ts'
+import type { Event } from '../../lib/api/types.ts'
 import type { ApiClient, ApiObject, Informer, Informers } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { parseTime } from '../../lib/platform/clock.ts'
@@ -122,7 +122,10 @@ export class ObjectWatch {
     return status === 200 ? text : String(fieldOf(JSON.parse(text), 'message'))
   }
 
-  #follow<T extends ApiObject>(resource: Resource<T>, healthOf: (object: T) => Health): void {
+  #follow<T extends ApiObject>(
+    resource: Resource<T>,
+    healthOf: (object: NoInfer<Persisted<T>>) => Health,
+  ): void {
     const put = (object: Persisted<T>) => {
       const { uid, namespace = '', name } = object.metadata
       this.#changed.set(uid, { uid, kind: resource.kind, namespace, name, ...healthOf(object) })

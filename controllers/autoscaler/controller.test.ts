@@ -60,9 +60,9 @@ t.test('without a metrics API, the condition reports the failure and the scale i
   world.createDeployment(deploymentOf('web', { replicas: 2 }))
   world.api.set(horizontalPodAutoscalers, autoscaler)
   const condition = (type: string) =>
-    findCondition(world.api.get(horizontalPodAutoscalers, 'default', 'web')?.status?.conditions, type)
+    findCondition(world.api.get(horizontalPodAutoscalers, 'default', 'web')?.status.conditions, type)
   await world.until(() => condition('ScalingActive') !== undefined, 'the condition')
   t.match(condition('ScalingActive'), { status: 'False', reason: 'FailedGetResourceMetric' })
   t.match(condition('AbleToScale'), { status: 'True' })
-  t.equal(world.api.get(deployments, 'default', 'web')?.spec?.replicas, 2)
+  t.equal(world.api.get(deployments, 'default', 'web')?.spec.replicas, 2)
 })

@@ -64,7 +64,7 @@ interface SyncContext {
 async function reconcile(syncContext: SyncContext): Promise<ReconcileResult> {
   const { context, autoscaler } = syncContext
   const status = await follow(syncContext)
-  if (status && !deepEqual(status, autoscaler.status ?? {})) {
+  if (status && !deepEqual(status, autoscaler.status)) {
     const written = context.reportStatus(horizontalPodAutoscalers, { ...autoscaler, status })
     const refusal = await refusalOf(ignoreNotFound(written))
     if (refusal)
@@ -94,9 +94,9 @@ async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscaler
     const selected = selectPods(syncContext, selector)
     if ('reason' in selected) return withoutPods(syncContext, scale, selected)
     pods = selected.pods
-    const { namespace = '' } = autoscaler.metadata
+    const { namespace } = autoscaler.metadata
     const scope = { client: context.client, namespace, selector }
-    readings = await Promise.all((autoscaler.spec?.metrics ?? []).map((metric) => readMetric(scope, metric)))
+    readings = await Promise.all(autoscaler.spec.metrics.map((metric) => readMetric(scope, metric)))
     context.signal.throwIfAborted()
   }
   const plan = planAutoscaler({ autoscaler, scale: size, pods, readings, history, nowMs: context.nowMs() })
@@ -119,7 +119,7 @@ async function readTarget({
   context,
   autoscaler,
 }: SyncContext): Promise<Target | { readonly failure: string }> {
-  const reference = autoscaler.spec?.scaleTargetRef ?? { kind: '', name: '' }
+  const reference = autoscaler.spec.scaleTargetRef
   try {
     const resource = await findResource(context.client, reference)
     if (!resource)
@@ -140,7 +140,7 @@ function withoutScale({ context, autoscaler }: SyncContext, cause: string): Hori
   const reason = 'FailedGetScale'
   context.recorder(component).event(autoscaler, 'Warning', reason, cause)
   const message = `the HPA controller was unable to get the target's current scale: ${cause}`
-  const status = { desiredReplicas: 0, ...autoscaler.status }
+  const { status } = autoscaler
   return withStatusCondition(status, 'AbleToScale', { isTrue: false, reason, message }, context.nowMs())
 }
 
@@ -235,11 +235,11 @@ async function rescale(
     recorder.event(autoscaler, 'Warning', 'FailedRescale', `${size}; error: ${messageOf(error)}`)
     const message = `the HPA controller was unable to update the target scale: ${messageOf(error)}`
     const failed = { isTrue: false, reason: 'FailedUpdateScale', message }
-    const status = { ...plan.status, desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 }
+    const status = { ...plan.status, desiredReplicas: autoscaler.status.desiredReplicas ?? 0 }
     return withStatusCondition(status, 'AbleToScale', failed, nowMs)
   }
   recorder.event(autoscaler, 'Normal', 'SuccessfulRescale', size)
-  const { behavior } = autoscaler.spec ?? {}
+  const { behavior } = autoscaler.spec
   context.memory(noHistory).history = withChange(plan.history, { from, to: replicas, nowMs }, behavior)
   const message = `the HPA controller was able to update the target scale to ${replicas}`
   const done = { isTrue: true, reason: 'SucceededRescale', message }

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import t from 'tap'
 import { findCondition } from '../../lib/api/meta/conditions.ts'
 import { formatTime } from '../../lib/api/meta/time.ts'
-import type { HorizontalPodAutoscaler, Pod } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { HorizontalPodAutoscaler, Pod, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { HorizontalPodAutoscalerSpec, MetricSpec } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -19,7 +19,7 @@ const cpu: MetricSpec = {
 }
 
 function autoscalerOf(spec: Partial<HorizontalPodAutoscalerSpec> = {}): HorizontalPodAutoscaler {
-  return {
+  return persisted<Unsaved<HorizontalPodAutoscaler>>({
     apiVersion: 'autoscaling/v2',
     kind: 'HorizontalPodAutoscaler',
     metadata: persistedMeta({ name: 'web', namespace: 'default' }),
@@ -30,7 +30,7 @@ function autoscalerOf(spec: Partial<HorizontalPodAutoscalerSpec> = {}): Horizont
       metrics: [cpu],
       ...spec,
     },
-  }
+  })
 }
 
 /** A pod that requests a whole CPU and has been ready for an hour. */

@@ -59,7 +59,7 @@ function forcedSize(
   { spec }: HorizontalPodAutoscaler,
   current: number,
 ): { readonly replicas: number; readonly reason: string } | undefined {
-  const { minReplicas = 1, maxReplicas = 0 } = spec ?? {}
+  const { minReplicas, maxReplicas } = spec
   if (current === 0 && minReplicas !== 0) return { replicas: 0, reason: '' }
   if (current > maxReplicas)
     return { replicas: maxReplicas, reason: 'Current number of replicas above Spec.MaxReplicas' }
@@ -86,7 +86,7 @@ export function withScale(
 ): HorizontalPodAutoscalerStatus {
   const message = "the HPA controller was able to get the target's current scale"
   const able = { isTrue: true, reason: 'SucceededGetScale', message }
-  return withStatusCondition({ desiredReplicas: 0, ...status, currentReplicas }, 'AbleToScale', able, nowMs)
+  return withStatusCondition({ ...status, currentReplicas }, 'AbleToScale', able, nowMs)
 }
 
 export function planAutoscaler(observed: ObservedAutoscaler): AutoscalerPlan {
@@ -108,7 +108,7 @@ interface Evaluation {
 }
 
 function evaluate({ autoscaler, scale, pods, readings, nowMs }: ObservedAutoscaler): Evaluation {
-  const { metrics = [], behavior } = autoscaler.spec ?? {}
+  const { metrics, behavior } = autoscaler.spec
   const tolerance = {
     up: toNumber(parseQuantity(behavior?.scaleUp?.tolerance ?? toleranceDefault)),
     down: toNumber(parseQuantity(behavior?.scaleDown?.tolerance ?? toleranceDefault)),
@@ -185,11 +185,11 @@ function resize(
   const current = scale.specReplicas
   const decision = decide(
     {
-      behavior: spec?.behavior,
+      behavior: spec.behavior,
       currentReplicas: current,
       proposedReplicas: highest.replicas,
-      minReplicas: spec?.minReplicas ?? 1,
-      maxReplicas: spec?.maxReplicas ?? 0,
+      minReplicas: spec.minReplicas,
+      maxReplicas: spec.maxReplicas,
       nowMs,
     },
     history,

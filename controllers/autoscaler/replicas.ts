@@ -68,8 +68,8 @@ function groupPods({ pods, nowMs }: ScaledPods, readings: PodReadings, resource:
   for (const pod of pods) {
     const { name, deletionTimestamp } = pod.metadata
     const reading = readings.get(name)
-    if (deletionTimestamp !== undefined || pod.status?.phase === 'Failed') groups.ignored.push(name)
-    else if (pod.status?.phase === 'Pending') groups.unready.push(name)
+    if (deletionTimestamp !== undefined || pod.status.phase === 'Failed') groups.ignored.push(name)
+    else if (pod.status.phase === 'Pending') groups.unready.push(name)
     else if (!reading) groups.missing.push(name)
     else if (resource === 'cpu' && isCpuInitializing(pod, reading, nowMs)) groups.unready.push(name)
     else readyCount += 1
@@ -80,7 +80,7 @@ function groupPods({ pods, nowMs }: ScaledPods, readings: PodReadings, resource:
 /** Whether the pod's CPU sample reflects startup rather than steady load. */
 function isCpuInitializing(pod: Pod, reading: PodReading, nowMs: number): boolean {
   const ready = podCondition(pod, 'Ready')
-  const startMs = parseTime(pod.status?.startTime)
+  const startMs = parseTime(pod.status.startTime)
   if (!ready || startMs === undefined) return true
   const changedMs = parseTime(ready.lastTransitionTime) ?? 0
   const isUnready = ready.status === 'False'
@@ -193,8 +193,8 @@ function sumOf(values: Iterable<bigint>): bigint {
 
 /** The request of one container, or the sum over all containers and sidecars. @throws MetricError */
 function requestOf(pod: Pod, resource: string, container: string | undefined): bigint {
-  const sidecars = (pod.spec?.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always')
-  const containers = [...(pod.spec?.containers ?? []), ...sidecars]
+  const sidecars = (pod.spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always')
+  const containers = [...pod.spec.containers, ...sidecars]
   return sumOf(
     containers
       .filter(({ name }) => container === undefined || name === container)
@@ -221,7 +221,7 @@ export function replicasByValue(
       'unable to calculate ready pods: no pods returned by selector while calculating replica count',
     )
   }
-  const ready = pods.filter((pod) => pod.status?.phase === 'Running' && isPodReady(pod))
+  const ready = pods.filter((pod) => pod.status.phase === 'Running' && isPodReady(pod))
   return Math.ceil(ratio * ready.length)
 }
 

@@ -3,8 +3,8 @@ import t from 'tap'
 import { configMaps } from '../../lib/api/core/config-map.ts'
 import { secrets } from '../../lib/api/core/secret.ts'
 import { formatTime } from '../../lib/api/meta/time.ts'
-import type { Secret } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { Secret, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { createNodeCrypto } from '../../lib/platform/node/crypto.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { epochMs } from '../testing/objects.ts'
@@ -18,13 +18,13 @@ function tokenOf(id: string, more: Readonly<Record<string, string>> = {}): Secre
     'usage-bootstrap-signing': 'true',
     ...more,
   }
-  return {
+  return persisted<Unsaved<Secret>>({
     apiVersion: 'v1',
     kind: 'Secret',
     metadata: persistedMeta({ name: `bootstrap-token-${id}`, namespace: 'kube-system' }),
     type: 'bootstrap.kubernetes.io/token',
     data: Object.fromEntries(Object.entries(data).map(([key, text]) => [key, btoa(text)])),
-  }
+  })
 }
 
 t.test('the signature is a JWS with a detached payload', (t) => {

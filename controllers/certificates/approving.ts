@@ -29,8 +29,8 @@ const joining: ApprovalRule = {
 
 /** The permissions to check, in order. Empty if the CSR needs manual approval. Pure. */
 export function approvalRules({ spec, status }: CertificateSigningRequest): readonly ApprovalRule[] {
-  const isDecided = (status?.conditions ?? []).some(({ type }) => type === 'Approved' || type === 'Denied')
-  if (!spec || isDecided || status?.certificate || spec.signerName !== kubeletClientSigner) return []
+  const isDecided = (status.conditions ?? []).some(({ type }) => type === 'Approved' || type === 'Denied')
+  if (isDecided || status.certificate || spec.signerName !== kubeletClientSigner) return []
   try {
     const request = parseCertificateRequest(spec.request)
     if (kubeletClientProblem(request, spec.usages ?? []) !== undefined) return []
@@ -58,7 +58,7 @@ async function reconcile(context: ControllerContext, request: CertificateSigning
       reason: 'AutoApproved',
       message: rule.message,
     }
-    const conditions = [...(request.status?.conditions ?? []), approved]
+    const conditions = [...(request.status.conditions ?? []), approved]
     const next = { ...request, status: { ...request.status, conditions } }
     const resource = confirmed.client.resource(certificateSigningRequests)
     await ignoreNotFound(resource.updateSubresource(request.metadata.name, 'approval', next))

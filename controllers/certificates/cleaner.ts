@@ -14,7 +14,7 @@ const pendingMsMax = 24 * hourMs
 
 /** Whether a CSR was decided an hour ago, has been pending for a day, or has an expired certificate. */
 export function isOver({ metadata, status }: CertificateSigningRequest, nowMs: number): boolean {
-  const { conditions = [], certificate } = status ?? {}
+  const { conditions = [], certificate } = status
   const isOld = (type: string) =>
     conditions.some((condition) => {
       const atMs = parseTime(condition.lastUpdateTime)

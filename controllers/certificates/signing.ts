@@ -31,12 +31,12 @@ export function planSigning(
   { spec, status }: CertificateSigningRequest,
   options: { readonly nowMs: number; readonly durationMs: number },
 ): SigningPlan {
-  const { conditions, certificate } = status ?? {}
+  const { conditions, certificate } = status
   const isOpen =
     isConditionTrue(conditions, 'Approved') &&
     !isConditionTrue(conditions, 'Denied') &&
     !isConditionTrue(conditions, 'Failed')
-  if (!spec || !isOpen || certificate || !isOwnSigner(spec.signerName)) return { type: 'none' }
+  if (!isOpen || certificate || !isOwnSigner(spec.signerName)) return { type: 'none' }
   const usages = spec.usages ?? []
   try {
     const request = parseCertificateRequest(spec.request)
@@ -101,5 +101,5 @@ function withFailure({ status }: CertificateSigningRequest, message: string, now
     message,
     lastUpdateTime: now,
   }
-  return { ...status, conditions: [...(status?.conditions ?? []), failed] }
+  return { ...status, conditions: [...(status.conditions ?? []), failed] }
 }

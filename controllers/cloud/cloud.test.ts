@@ -2,8 +2,8 @@ import t from 'tap'
 import { nodes } from '../../lib/api/core/node.ts'
 import { services } from '../../lib/api/core/service.ts'
 import { parseIpBlock } from '../../lib/api/meta/ip-address.ts'
-import type { Node, Service } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { Node, Service, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { ServiceSpec } from '../../lib/api/types.ts'
 import { startControllerManager } from '../index.ts'
 import { TestWorld } from '../../lib/client/testing/world.ts'
@@ -14,13 +14,14 @@ import { initializationPatch } from './node-controller.ts'
 import { routesOf } from './route-controller.ts'
 import { balancedNodes, cleanupFinalizer, wantsLoadBalancer } from './service-controller.ts'
 
-const serviceOf = (name: string, spec: Partial<ServiceSpec> = {}, ip?: string): Service => ({
-  apiVersion: 'v1',
-  kind: 'Service',
-  metadata: persistedMeta({ name, namespace: 'default', uid: `uid-${name}` }),
-  spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec },
-  status: { loadBalancer: ip === undefined ? {} : { ingress: [{ ip }] } },
-})
+const serviceOf = (name: string, spec: Partial<ServiceSpec> = {}, ip?: string): Service =>
+  persisted<Unsaved<Service>>({
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: persistedMeta({ name, namespace: 'default', uid: `uid-${name}` }),
+    spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec },
+    status: { loadBalancer: ip === undefined ? {} : { ingress: [{ ip }] } },
+  })
 
 const nodeOf = (name: string, address: string, isReady = true, labels = {}): Node => ({
   apiVersion: 'v1',
@@ -114,8 +115,8 @@ void t.test(
     const current = () => world.api.all(services)[0]
     const { uid: _uid, ...metadata } = serviceOf('web').metadata
     world.api.set(services, { ...serviceOf('web'), metadata })
-    await world.until(() => current()?.status?.loadBalancer?.ingress !== undefined, 'the address', 1_000)
-    t.same(current()?.status?.loadBalancer?.ingress, [{ ip: '10.64.128.1', ipMode: 'VIP' }])
+    await world.until(() => current()?.status.loadBalancer?.ingress !== undefined, 'the address', 1_000)
+    t.same(current()?.status.loadBalancer?.ingress, [{ ip: '10.64.128.1', ipMode: 'VIP' }])
     t.same(current()?.metadata.finalizers, [cleanupFinalizer])
     t.ok(
       commands.includes(
@@ -131,7 +132,7 @@ void t.test(
       spec: { ...known.spec, type: 'ClusterIP' },
     }))
     await world.until(() => !current()?.metadata.finalizers?.length, 'the end', 1_000)
-    t.same(current()?.status?.loadBalancer?.ingress, undefined)
+    t.same(current()?.status.loadBalancer?.ingress, undefined)
     t.equal(commands.at(-1), 'ip route del 10.64.128.1/32')
     t.same(world.violations, [])
   },

@@ -73,7 +73,7 @@ export function chooseAddress(range: IpBlock, service: Service, all: readonly Un
     const address = parseIpAddress(text)
     return address !== undefined && isInBlock(range, address) && !taken.has(text)
   }
-  const requested = service.spec?.loadBalancerIP ?? ''
+  const requested = service.spec.loadBalancerIP ?? ''
   if (requested !== '') {
     if (isFree(requested)) return requested
     throw new Error(`${requested} is in use or outside this cluster's load balancer range`)
@@ -137,7 +137,7 @@ class LocalBalancers implements LoadBalancers {
     const balancer = {
       address,
       nodes: nodes.flatMap(internalAddress),
-      healthPort: service.spec?.healthCheckNodePort || undefined,
+      healthPort: service.spec.healthCheckNodePort || undefined,
     }
     this.#balancers.set(uid, balancer)
     await this.#route(balancer)
@@ -220,7 +220,7 @@ class LocalBalancers implements LoadBalancers {
 }
 
 function internalAddress({ status }: Node): readonly string[] {
-  const address = status?.addresses?.find(
+  const address = status.addresses?.find(
     (one) => one.type === 'InternalIP' && parseIpAddress(one.address)?.family === 'IPv4',
   )
   return address ? [address.address] : []
@@ -263,11 +263,11 @@ function localInstances({ files }: LocalPlatform, prefix: string): Instances {
   const namespaceOf = (name: string) => `/run/netns/${prefix}${name}`
   return {
     exists: async ({ metadata, spec }) =>
-      !(spec?.providerID ?? '').startsWith(scheme) || files.exists(namespaceOf(metadata.name)),
+      !(spec.providerID ?? '').startsWith(scheme) || files.exists(namespaceOf(metadata.name)),
     metadata: async ({ metadata, status }) => {
       const name = metadata.name
       if (!files.exists(namespaceOf(name))) return undefined
-      return { providerId: `${scheme}${prefix}${name}`, addresses: status?.addresses ?? [] }
+      return { providerId: `${scheme}${prefix}${name}`, addresses: status.addresses ?? [] }
     },
   }
 }

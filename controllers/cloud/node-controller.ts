@@ -56,12 +56,12 @@ export function initializationPatch(node: Node, metadata: InstanceMetadata): obj
     ...(zone === undefined ? {} : { 'topology.kubernetes.io/zone': zone }),
     ...(region === undefined ? {} : { 'topology.kubernetes.io/region': region }),
   }
-  const taints = (node.spec?.taints ?? []).filter(({ key }) => key !== uninitializedTaint)
+  const taints = (node.spec.taints ?? []).filter(({ key }) => key !== uninitializedTaint)
   return { metadata: { labels }, spec: { providerID: providerId, taints } }
 }
 
 function isNew({ spec }: Node): boolean {
-  return (spec?.providerID ?? '') === '' || (spec?.taints ?? []).some(({ key }) => key === uninitializedTaint)
+  return (spec.providerID ?? '') === '' || (spec.taints ?? []).some(({ key }) => key === uninitializedTaint)
 }
 
 async function initialize(context: ControllerContext, instances: Instances, node: Node): Promise<void> {
@@ -86,6 +86,6 @@ function withResourceVersion(patch: object, resourceVersion: string | undefined)
 }
 
 function hasAddresses({ status }: Node, wanted: readonly NodeAddress[]): boolean {
-  const known = new Set((status?.addresses ?? []).map(({ type, address }) => `${type} ${address}`))
+  const known = new Set((status.addresses ?? []).map(({ type, address }) => `${type} ${address}`))
   return wanted.every(({ type, address }) => known.has(`${type} ${address}`))
 }

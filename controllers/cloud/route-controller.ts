@@ -47,8 +47,8 @@ async function reconcile(
 
 /** One route per IP family that both the node and its pods have. Pure. */
 export function routesOf({ spec, status }: Node): readonly Route[] {
-  const addresses = (status?.addresses ?? []).filter(({ type }) => type === 'InternalIP')
-  const ranges = spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : [])
+  const addresses = (status.addresses ?? []).filter(({ type }) => type === 'InternalIP')
+  const ranges = spec.podCIDRs ?? (spec.podCIDR ? [spec.podCIDR] : [])
   return ranges
     .map((destinationCidr) => {
       const own = addresses.find(({ address }) => address.includes(':') === destinationCidr.includes(':'))

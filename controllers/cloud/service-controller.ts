@@ -39,7 +39,7 @@ export function serviceController(loadBalancers: LoadBalancers): Controller {
 
 export function wantsLoadBalancer({ metadata, spec }: Service): boolean {
   return (
-    spec?.type === 'LoadBalancer' &&
+    spec.type === 'LoadBalancer' &&
     spec.loadBalancerClass === undefined &&
     metadata.deletionTimestamp === undefined
   )
@@ -51,7 +51,7 @@ export function wantsLoadBalancer({ metadata, spec }: Service): boolean {
  */
 export function balancedNodes(all: readonly Node[], service: Service): readonly Node[] {
   const usable = all.filter(isBalancerNode)
-  if (service.spec?.externalTrafficPolicy === 'Local') return usable
+  if (service.spec.externalTrafficPolicy === 'Local') return usable
   const ready = usable.filter(isNodeReady)
   return ready.length > 0 ? ready : usable
 }
@@ -59,7 +59,7 @@ export function balancedNodes(all: readonly Node[], service: Service): readonly 
 /** Whether the traffic of load balancers may enter the cluster at this node. */
 export function isBalancerNode({ metadata, spec }: Node): boolean {
   return (
-    metadata.labels?.[excludedLabel] === undefined && !spec?.taints?.some(({ key }) => key === deletionTaint)
+    metadata.labels?.[excludedLabel] === undefined && !spec.taints?.some(({ key }) => key === deletionTaint)
   )
 }
 
@@ -69,7 +69,7 @@ function isOurs({ metadata }: Service): boolean {
 
 /** The parts of a Node that affect load balancers. Its regular status reports must not call the cloud. */
 function balancingFacts(node: Node): unknown {
-  return [isNodeReady(node), isBalancerNode(node), node.status?.addresses]
+  return [isNodeReady(node), isBalancerNode(node), node.status.addresses]
 }
 
 async function reconcile(
@@ -110,7 +110,7 @@ async function writeStatus(
   { ingress }: LoadBalancerStatus,
 ): Promise<Service> {
   const { namespace, name, uid } = service.metadata
-  if (deepEqual(service.status?.loadBalancer?.ingress ?? [], ingress ?? [])) return service
+  if (deepEqual(service.status.loadBalancer?.ingress ?? [], ingress ?? [])) return service
   const patch = { metadata: { uid }, status: { loadBalancer: { ingress: ingress ?? null } } }
   return client.resource(services, namespace).patch(name, patch, { type: 'merge', subresource: 'status' })
 }

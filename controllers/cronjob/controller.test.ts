@@ -53,7 +53,7 @@ t.test(
       'in consecutive minutes',
     )
     t.equal(world.api.all(jobs).length, 0, 'the history limit is zero')
-    t.equal(world.api.get(cronJobs, 'default', 'cj')?.status?.active, undefined)
+    t.equal(world.api.get(cronJobs, 'default', 'cj')?.status.active, undefined)
   },
 )
 
@@ -72,7 +72,7 @@ for (const end of ['finishes', 'is deleted'])
     await world.run(120_000)
     t.same(others(), [])
     if (end === 'is deleted') api.remove(jobs, 'default', name)
-    world.outcomeOf = ({ metadata }) => (metadata.name?.startsWith(name) ? 'Succeeded' : undefined)
+    world.outcomeOf = ({ metadata }) => (metadata.name.startsWith(name) ? 'Succeeded' : undefined)
     await world.run(120_000)
     t.equal(others().length, 1)
   })

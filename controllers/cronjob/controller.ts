@@ -40,7 +40,7 @@ async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<
   const { uid, namespace } = cronJob.metadata
   const jobs = context.read(jobResource)
   // A Job that has lost its owner reference still counts as active until it finishes.
-  const missing = (cronJob.status?.active ?? [])
+  const missing = (cronJob.status.active ?? [])
     .map(({ name = '', uid: active = '' }) => {
       const job = jobs.get(namespace, name)
       return job?.metadata.uid === active && (isControlledBy(job, cronJob) || !isJobFinished(job))
@@ -50,7 +50,7 @@ async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<
     .filter(isDefined)
   const owned = jobs.byIndex(controllerIndex, uid)
   const memory = context.memory(noSchedule)
-  const schedule = `${cronJob.spec?.schedule} ${cronJob.spec?.timeZone}`
+  const schedule = `${cronJob.spec.schedule} ${cronJob.spec.timeZone}`
   const isRescheduled = (memory.schedule ?? schedule) !== schedule
   const plan = planCronJob({
     cronJob,
@@ -94,7 +94,7 @@ async function execute(
   let refusal = await refusalOf(run())
   for (const job of plan.forget) {
     const failure = await refusalOf(deleteJob(context, cronJob, job))
-    const wasActive = cronJob.status?.active?.some(({ uid }) => uid === job.metadata.uid)
+    const wasActive = cronJob.status.active?.some(({ uid }) => uid === job.metadata.uid)
     if (failure && wasActive) record(completionEvent(job))
     refusal ??= failure
   }

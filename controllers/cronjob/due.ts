@@ -39,9 +39,9 @@ const clockCorrectionMs = 3 * 3_600_000
 export function dueRun(cronJob: CronJob, { schedule, offsetAt }: Schedule, nowMs: number): Due {
   const next = (ms: number) => nextCronTime(schedule, ms, offsetAt)
   const recordedMs =
-    parseTime(cronJob.status?.lastScheduleTime) ?? parseTime(cronJob.metadata.creationTimestamp) ?? nowMs
+    parseTime(cronJob.status.lastScheduleTime) ?? parseTime(cronJob.metadata.creationTimestamp) ?? nowMs
   const lastMs = recordedMs > nowMs + clockCorrectionMs ? nowMs - 60_000 : recordedMs
-  const { startingDeadlineSeconds: deadline } = cronJob.spec ?? {}
+  const { startingDeadlineSeconds: deadline } = cronJob.spec
   const sinceMs =
     deadline === undefined || deadline === null ? lastMs : Math.max(lastMs, nowMs - deadline * 1000)
   const firstMs = next(sinceMs)

@@ -3,8 +3,8 @@ import t from 'tap'
 import { cronJobs } from '../../lib/api/batch/cron-job.ts'
 import { formatTime } from '../../lib/api/meta/time.ts'
 import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
-import type { CronJob, Job } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { CronJob, Job, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { CronJobSpec } from '../../lib/api/types.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { epochMs } from '../testing/objects.ts'
@@ -13,7 +13,7 @@ import { planCronJob } from './plan.ts'
 const minuteMs = 60_000
 
 function cronJobOf(spec: Partial<CronJobSpec> = {}, status: CronJob['status'] = {}): CronJob {
-  return {
+  return persisted<Unsaved<CronJob>>({
     apiVersion: 'batch/v1',
     kind: 'CronJob',
     metadata: persistedMeta({
@@ -31,13 +31,13 @@ function cronJobOf(spec: Partial<CronJobSpec> = {}, status: CronJob['status'] = 
       ...spec,
     },
     status,
-  }
+  })
 }
 
 function jobOf(name: string, ended?: 'Complete' | 'Failed', startMs = epochMs): Job {
   const startTime = formatTime(startMs)
   const conditions = ended ? [{ type: ended, status: 'True', lastTransitionTime: startTime }] : []
-  return {
+  return persisted<Unsaved<Job>>({
     apiVersion: 'batch/v1',
     kind: 'Job',
     metadata: persistedMeta({
@@ -46,7 +46,7 @@ function jobOf(name: string, ended?: 'Complete' | 'Failed', startMs = epochMs): 
       ownerReferences: [ownerReferenceFor(cronJobOf(), cronJobs)],
     }),
     status: { startTime, conditions },
-  }
+  })
 }
 
 const plan = (

@@ -69,13 +69,13 @@ export function planCronJob(observed: ObservedCronJob): CronJobPlan {
   if (cronJob.metadata.deletionTimestamp !== undefined) return base
   const schedule = scheduleOf(cronJob)
   if ('reason' in schedule) return { ...base, events: [...base.events, schedule] }
-  if (cronJob.spec?.suspend) return base
+  if (cronJob.spec.suspend) return base
   const due = dueRun(cronJob, schedule, nowMs)
   const requeueAfterMs =
     due.nextMs === undefined ? undefined : Math.min(due.nextMs + lateMs - nowMs, waitMsMax)
   const plan = { ...base, requeueAfterMs }
   if (due.scheduledMs === undefined && due.nextMs === undefined) {
-    const message = `invalid schedule: ${cronJob.spec?.schedule} : it never occurs`
+    const message = `invalid schedule: ${cronJob.spec.schedule} : it never occurs`
     return { ...plan, events: [...plan.events, { type: 'Warning', reason: 'InvalidSchedule', message }] }
   }
   if (due.scheduledMs === undefined || (observed.isRescheduled && due.nextMs !== undefined)) return plan
@@ -84,7 +84,7 @@ export function planCronJob(observed: ObservedCronJob): CronJobPlan {
 
 /** Parses the schedule, or returns the event that reports why it is invalid. */
 function scheduleOf({ spec }: CronJob): Schedule | CronEvent {
-  const { schedule = '', timeZone } = spec ?? {}
+  const { schedule, timeZone } = spec
   const offsetAt = timeZone ? findTimeZone(timeZone) : () => 0
   if (!offsetAt) {
     const message = `invalid timeZone: ${JSON.stringify(timeZone)}: unknown time zone ${timeZone}`
@@ -106,12 +106,12 @@ function withRun(
   due: { readonly scheduledMs: number; readonly missed: number; readonly schedule: Schedule },
 ): CronJobPlan {
   const { scheduledMs, missed } = due
-  const { startingDeadlineSeconds: deadline, concurrencyPolicy } = cronJob.spec ?? {}
+  const { startingDeadlineSeconds: deadline, concurrencyPolicy } = cronJob.spec
   const active = plan.status.active ?? []
   const job = jobFor(cronJob, due)
   const isMade =
     active.some(({ name }) => name === job.metadata.name) ||
-    parseTime(cronJob.status?.lastScheduleTime) === scheduledMs
+    parseTime(cronJob.status.lastScheduleTime) === scheduledMs
   if (isMade) return plan
   const events = [...plan.events]
   if (missed > missedMax) {
@@ -143,7 +143,7 @@ function jobFor(
   { scheduledMs, schedule }: { readonly scheduledMs: number; readonly schedule: Schedule },
 ): Named<Unsaved<Job>> {
   const { name, namespace } = cronJob.metadata
-  const { metadata, spec } = cronJob.spec?.jobTemplate ?? {}
+  const { metadata, spec } = cronJob.spec.jobTemplate
   const at = zonedTime(scheduledMs, schedule.offsetAt(scheduledMs))
   return {
     apiVersion: apiVersionOf(jobResource),
@@ -169,7 +169,7 @@ function zonedTime(ms: number, offsetMs: number): string {
 }
 
 export function isJobFinished({ status }: Job): boolean {
-  return isConditionTrue(status?.conditions, 'Complete') || isConditionTrue(status?.conditions, 'Failed')
+  return isConditionTrue(status.conditions, 'Complete') || isConditionTrue(status.conditions, 'Failed')
 }
 
 /** Derives the status and events from the existing Jobs. */
@@ -181,8 +181,8 @@ function account(
   readonly events: readonly CronEvent[]
 } {
   const events: CronEvent[] = []
-  let active = cronJob.status?.active ?? []
-  let { lastSuccessfulTime } = cronJob.status ?? {}
+  let active = cronJob.status.active ?? []
+  let { lastSuccessfulTime } = cronJob.status
   for (const job of [...jobs].sort((a, b) => compareTexts(a.metadata.name, b.metadata.name))) {
     const { name, uid } = job.metadata
     const isActive = active.some((reference) => reference.uid === uid)
@@ -210,7 +210,7 @@ function account(
 
 /** The Event for a finished Job. A Job that is deleted as soon as it has finished gets none. */
 export function completionEvent({ metadata, status }: Job): CronEvent {
-  const condition = isConditionTrue(status?.conditions, 'Complete') ? 'Complete' : 'Failed'
+  const condition = isConditionTrue(status.conditions, 'Complete') ? 'Complete' : 'Failed'
   return {
     type: 'Normal',
     reason: 'SawCompletedJob',
@@ -219,20 +219,20 @@ export function completionEvent({ metadata, status }: Job): CronEvent {
 }
 
 function completedAt({ status }: Job): string | undefined {
-  if (!isConditionTrue(status?.conditions, 'Complete')) return undefined
-  return status?.completionTime ?? findCondition(status?.conditions, 'Complete')?.lastTransitionTime
+  if (!isConditionTrue(status.conditions, 'Complete')) return undefined
+  return status.completionTime ?? findCondition(status.conditions, 'Complete')?.lastTransitionTime
 }
 
 /** The oldest finished Jobs beyond each of the two history limits. */
 function outdated({ cronJob, jobs }: ObservedCronJob): readonly Job[] {
-  const { successfulJobsHistoryLimit: good, failedJobsHistoryLimit: bad } = cronJob.spec ?? {}
-  const startOf = ({ status }: Job) => parseTime(status?.startTime) ?? Number.POSITIVE_INFINITY
+  const { successfulJobsHistoryLimit: good, failedJobsHistoryLimit: bad } = cronJob.spec
+  const startOf = ({ status }: Job) => parseTime(status.startTime) ?? Number.POSITIVE_INFINITY
   const ended = jobs
     .filter((job) => isJobFinished(job) && job.metadata.deletionTimestamp === undefined)
     .sort((a, b) => compareStarts(startOf(a), startOf(b)) || compareTexts(a.metadata.name, b.metadata.name))
-  const beyond = (type: string, limit: number | undefined) => {
-    const of = ended.filter(({ status }) => isConditionTrue(status?.conditions, type))
-    return limit === undefined || limit === null ? [] : of.slice(0, Math.max(of.length - limit, 0))
+  const beyond = (type: string, limit: number) => {
+    const of = ended.filter(({ status }) => isConditionTrue(status.conditions, type))
+    return of.slice(0, Math.max(of.length - limit, 0))
   }
   return [...beyond('Complete', good), ...beyond('Failed', bad)]
 }

@@ -50,7 +50,7 @@ export const daemonSetController: Controller = {
 
 async function reconcile(context: ControllerContext, set: DaemonSet): Promise<ReconcileResult | void> {
   const history = await syncHistory(context, daemonSets, set, emptyStatus)
-  const selector = labelSelectorFrom(set.spec?.selector)
+  const selector = labelSelectorFrom(set.spec.selector)
   const adoption = { owner: set, ownerResource: daemonSets, resource: podResource, selector }
   const pods = history && (await adoptAndRelease(context, adoption))
   if (!history || !pods) return
@@ -84,7 +84,7 @@ async function reconcile(context: ControllerContext, set: DaemonSet): Promise<Re
     await deleteRevisions(confirmed, surplus)
   }
   throwIfFailed(refusal)
-  const availableMs = untilAllAvailableMs(pods, set.spec?.minReadySeconds ?? 0, context.nowMs())
+  const availableMs = untilAllAvailableMs(pods, set.spec.minReadySeconds ?? 0, context.nowMs())
   const delaysMs = [waitMs, availableMs, ...backoffsLeftMs(failures, clock.monotonicMs())].filter(isDefined)
   return { requeueAfterMs: delaysMs.length > 0 ? Math.min(...delaysMs) : undefined }
 }
@@ -125,8 +125,8 @@ async function execute(
     const message = `Found failed daemon pod ${set.metadata.namespace}/${pod.metadata.name} on node ${nodeName}, will try to kill it`
     recorder.event(set, 'Warning', 'FailedDaemonPod', message)
   }
-  for (const pod of plan.delete.filter(({ status }) => status?.phase === 'Succeeded')) {
-    const message = `Found succeeded daemon pod ${keyOf(pod)} on node ${pod.spec?.nodeName}, will try to delete it`
+  for (const pod of plan.delete.filter(({ status }) => status.phase === 'Succeeded')) {
+    const message = `Found succeeded daemon pod ${keyOf(pod)} on node ${pod.spec.nodeName}, will try to delete it`
     recorder.event(set, 'Normal', 'SucceededDaemonPod', message)
   }
   const owner = { owner: set, component }

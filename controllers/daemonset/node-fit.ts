@@ -50,12 +50,12 @@ export interface NodeFit {
 }
 
 export function fitOf(set: DaemonSet, node: Node): NodeFit {
-  const spec = set.spec?.template.spec
+  const spec = set.spec.template.spec
   const no = { shouldRun: false, mayStay: false }
-  if (!spec || (spec.nodeName && spec.nodeName !== node.metadata.name)) return no
+  if (spec.nodeName && spec.nodeName !== node.metadata.name) return no
   if (!matchesRequiredNodeAffinity({ spec }, node)) return no
   const { tolerations } = withDaemonTolerations(spec)
-  const taints = node.spec?.taints
+  const taints = node.spec.taints
   if (!findUntoleratedTaint(taints, tolerations, ['NoSchedule', 'NoExecute']))
     return { shouldRun: true, mayStay: true }
   return { shouldRun: false, mayStay: !findUntoleratedTaint(taints, tolerations, ['NoExecute']) }
@@ -68,7 +68,7 @@ export function daemonPod(
   set: DaemonSet,
   options: { readonly nodeName: string; readonly hash: string },
 ): Unsaved<Pod> {
-  const pod = podFromTemplate(set.spec?.template, set, daemonSets)
+  const pod = podFromTemplate(set.spec.template, set, daemonSets)
   const spec = withDaemonTolerations(pod.spec ?? { containers: [] })
   const matchFields = [{ key: 'metadata.name', operator: 'In', values: [options.nodeName] }]
   const affinity = {

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { daemonSets } from '../../lib/api/apps/daemon-set.ts'
-import type { DaemonSet, Node, Pod } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { DaemonSet, Node, Pod, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { epochMs, nodeOf, podOf } from '../testing/objects.ts'
 import { daemonPod, fitOf, targetNode } from './node-fit.ts'
@@ -11,7 +11,7 @@ import { planDaemonSet } from './plan.ts'
 function setOf(
   rollingUpdate: { maxSurge?: number | string; maxUnavailable?: number | string } = {},
 ): DaemonSet {
-  return {
+  return persisted<Unsaved<DaemonSet>>({
     apiVersion: 'apps/v1',
     kind: 'DaemonSet',
     metadata: persistedMeta({ name: 'agent', namespace: 'default', uid: 'uid-agent', generation: 1 }),
@@ -20,7 +20,7 @@ function setOf(
       template: { metadata: { labels: { app: 'agent' } }, spec: { containers: [{ name: 'c' }] } },
       updateStrategy: { type: 'RollingUpdate', rollingUpdate },
     },
-  }
+  })
 }
 
 const tainted = (name: string, key: string, effect: string): Node =>
@@ -35,13 +35,8 @@ t.test('node name, labels and taints decide placement, and NoSchedule keeps an e
     t.ok(fitOf(set, tainted('n1', `node.kubernetes.io/${key}`, 'NoSchedule')).shouldRun)
   }
   t.ok(fitOf(set, tainted('n1', 'node.kubernetes.io/unreachable', 'NoExecute')).shouldRun)
-  const selective: DaemonSet = {
-    ...set,
-    spec: {
-      ...(set.spec ?? { selector: {}, template: {} }),
-      template: { spec: { containers: [], nodeSelector: { disk: 'ssd' } } },
-    },
-  }
+  const template = { spec: { containers: [], nodeSelector: { disk: 'ssd' } } }
+  const selective = persisted<Unsaved<DaemonSet>>({ ...set, spec: { ...set.spec, template } })
   t.notOk(fitOf(selective, nodeOf('n1')).shouldRun)
   t.end()
 })
@@ -100,7 +95,7 @@ class Model {
     for (let round = 0; round < 100; round += 1) {
       const isChanged = this.step()
       const isMoving = this.pods.some(
-        ({ metadata, status }) => metadata.deletionTimestamp !== undefined || status?.phase === 'Pending',
+        ({ metadata, status }) => metadata.deletionTimestamp !== undefined || status.phase === 'Pending',
       )
       if (!isChanged && !isMoving) return
     }
@@ -111,7 +106,7 @@ class Model {
     return new Set(
       this.pods
         .filter(
-          ({ metadata, status }) => metadata.deletionTimestamp === undefined && status?.phase === 'Running',
+          ({ metadata, status }) => metadata.deletionTimestamp === undefined && status.phase === 'Running',
         )
         .map(targetNode),
     ).size

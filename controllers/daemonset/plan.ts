@@ -59,16 +59,15 @@ export function planDaemonSet(observed: ObservedDaemonSet): DaemonSetPlan {
   const views = viewsOf(observed)
   const known = new Set(views.map(({ nodeName }) => nodeName))
   const stray = observed.pods.filter(
-    (pod) => !isPodTerminating(pod) && !pod.spec?.nodeName && !known.has(targetNode(pod) ?? ''),
+    (pod) => !isPodTerminating(pod) && !pod.spec.nodeName && !known.has(targetNode(pod) ?? ''),
   )
   const status = statusOf(observed, views)
-  if (observed.set.metadata.deletionTimestamp !== undefined)
-    return { ...none, status: observed.set.status ?? status }
+  if (observed.set.metadata.deletionTimestamp !== undefined) return { ...none, status: observed.set.status }
   const managed = views.map((view) => manageNode(observed, view))
   // A rollout goes on only once every node has the right number of pods.
   const isRepairing = managed.some((each) => each.create.length + each.delete.length > 0)
   const update =
-    isRepairing || observed.set.spec?.updateStrategy?.type === 'OnDelete'
+    isRepairing || observed.set.spec.updateStrategy.type === 'OnDelete'
       ? none
       : rollingUpdate(observed, views)
   const failed = managed.flatMap(({ failed: list }) => list)
@@ -129,9 +128,9 @@ function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
   const ended = pods.filter(isPodTerminal)
   const running = pods.filter((pod) => !isPodTerminal(pod))
   const replaceable = ended.filter(
-    (pod) => pod.status?.phase === 'Succeeded' || observed.mayReplaceFailed(nodeName),
+    (pod) => pod.status.phase === 'Succeeded' || observed.mayReplaceFailed(nodeName),
   )
-  const failed = replaceable.filter((pod) => pod.status?.phase === 'Failed').map((pod) => ({ pod, nodeName }))
+  const failed = replaceable.filter((pod) => pod.status.phase === 'Failed').map((pod) => ({ pod, nodeName }))
   const surplus = surplusOf(observed, running)
   // A terminating pod still holds its host ports, so without a surge its replacement waits until it is gone.
   const isVacant = limitsOf(observed, 1).maxSurge > 0 ? running.length === 0 : oldest === undefined
@@ -173,7 +172,7 @@ function isUpdated({ set, hash }: ObservedDaemonSet, { metadata: { labels } }: P
 }
 
 function isAvailable({ set, nowMs }: ObservedDaemonSet, pod: Pod): boolean {
-  return isPodAvailable(pod, set.spec?.minReadySeconds ?? 0, nowMs)
+  return isPodAvailable(pod, set.spec.minReadySeconds ?? 0, nowMs)
 }
 
 /**
@@ -181,7 +180,7 @@ function isAvailable({ set, nowMs }: ObservedDaemonSet, pod: Pod): boolean {
  * unless no node could run a replacement.
  */
 function limitsOf({ set }: ObservedDaemonSet, desired: number): { maxSurge: number; maxUnavailable: number } {
-  const { type, rollingUpdate: limits } = set.spec?.updateStrategy ?? {}
+  const { type, rollingUpdate: limits } = set.spec.updateStrategy
   const { maxSurge = 0, maxUnavailable = 1 } = (type === 'OnDelete' ? undefined : limits) ?? {}
   const surge = resolveIntOrPercent(maxSurge, desired, true)
   const unavailable = resolveIntOrPercent(maxUnavailable, desired, true)

@@ -48,7 +48,7 @@ t.test('an orphan that the cache has not seen yet is adopted, and is no hash col
 t.test('an adopted ReplicaSet is not scaled by a cache that lacks its sibling', async (t) => {
   const world = await ClusterWorld.start(3n, { controllers: ['deployment-controller'] })
   const sets = () => world.api.all(replicaSets)
-  const total = () => sets().reduce((sum, { spec }) => sum + (spec?.replicas ?? 0), 0)
+  const total = () => sets().reduce((sum, { spec }) => sum + spec.replicas, 0)
   world.createDeployment(deploymentOf('web', { replicas: 3 }))
   await world.until(() => sets().length === 1, 'the first ReplicaSet')
   const [first] = sets()
@@ -97,7 +97,7 @@ t.test('a Recreate rollout waits for an old pod that the cache lacks', async (t)
   world.api.set(deployments, recreated('web:2'))
   await world.run(20_000)
   t.same(
-    world.api.all(replicaSets).map(({ spec }) => spec?.replicas),
+    world.api.all(replicaSets).map(({ spec }) => spec.replicas),
     [0],
   )
   for (const { metadata } of world.api.all(pods)) world.api.remove(pods, 'default', metadata.name)

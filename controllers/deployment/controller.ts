@@ -41,7 +41,7 @@ async function reconcile(
   context: ControllerContext,
   deployment: Deployment,
 ): Promise<ReconcileResult | void> {
-  const selector = labelSelectorFrom(deployment.spec?.selector)
+  const selector = labelSelectorFrom(deployment.spec.selector)
   if (isEverything(selector)) {
     const message = 'This deployment is selecting all pods. A non-empty selector is required.'
     return context.recorder(component).event(deployment, 'Warning', 'SelectingAll', message)
@@ -148,7 +148,7 @@ async function createSet(
   const { namespace, name } = replicaSet.metadata
   if (context.read(replicaSets).get(namespace, name)) {
     sometimes('deployment: the name of a new ReplicaSet is taken')
-    const collisionCount = (deployment.status?.collisionCount ?? 0) + 1
+    const collisionCount = (deployment.status.collisionCount ?? 0) + 1
     context.platform.log.info('hash collision of a replica set', { name, collisionCount })
     return { ...deployment.status, collisionCount }
   }
@@ -162,7 +162,7 @@ function withCreateError(
   deployment: Deployment,
   message: string,
 ): DeploymentStatus {
-  const status = deployment.status ?? {}
+  const status = deployment.status
   if (!hasProgressDeadline(deployment)) return status
   const nowMs = context.nowMs()
   return withCondition(status, {

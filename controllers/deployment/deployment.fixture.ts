@@ -2,7 +2,8 @@
  * A test model of one Deployment. Plans are applied immediately, and pods are counters that the test
  * controls.
  */
-import type { Deployment, Identified } from '../../lib/api/persisted.ts'
+import type { Deployment, Identified, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted } from '../../lib/api/testing/persisted-meta.ts'
 import type { DeploymentSpec, ReplicaSet } from '../../lib/api/types.ts'
 import { formatTime } from '../../lib/api/meta/time.ts'
 import { compareTexts } from '../framework/adoption.ts'
@@ -28,22 +29,20 @@ export class DeploymentModel {
   }
 
   image(): string {
-    return this.deployment.spec?.template.spec?.containers[0]?.image ?? ''
+    return this.deployment.spec.template.spec.containers[0]?.image ?? ''
   }
 
   change(spec: Partial<DeploymentSpec>): void {
     const { metadata } = this.deployment
-    const current = this.deployment.spec
-    if (!current) throw new Error('a deployment has a spec')
-    this.deployment = {
+    this.deployment = persisted<Unsaved<Deployment>>({
       ...this.deployment,
       metadata: { ...metadata, generation: (metadata.generation ?? 0) + 1 },
-      spec: { ...current, ...spec },
-    }
+      spec: { ...this.deployment.spec, ...spec },
+    })
   }
 
   setImage(image: string): void {
-    const template = this.deployment.spec?.template
+    const template = this.deployment.spec.template
     this.change({ template: { ...template, spec: { containers: [{ name: 'web', image }] } } })
   }
 
@@ -91,7 +90,7 @@ export class DeploymentModel {
    * value).
    */
   makeSized(total?: number): void {
-    const { replicas = 1 } = this.deployment.spec ?? {}
+    const { replicas } = this.deployment.spec
     const max = total ?? replicas + 3
     this.replicaSets = this.replicaSets.map((set) => {
       const annotations = {

@@ -3,6 +3,7 @@
  * the draft, so later steps see its effect, as in upstream's code. Nothing is written until the plan is
  * complete.
  */
+import { withReturnedFields } from '../../lib/api/meta/go-form.ts'
 import { podTemplateHashLabel } from '../../lib/api/meta/labels.ts'
 import { resolveIntOrPercent } from '../../lib/api/meta/int-or-string.ts'
 import { deepEqual, isArray, isObject } from '../../lib/api/meta/json.ts'
@@ -61,13 +62,13 @@ export interface Draft {
 export function draftOf(observed: ObservedDeployment): Draft {
   const { deployment } = observed
   const sets = [...observed.replicaSets].sort(byAge)
-  const current = sets.find((set) => isSameTemplate(set.spec?.template, deployment.spec?.template))
+  const current = sets.find((set) => isSameTemplate(set.spec?.template, deployment.spec.template))
   return {
     deployment,
     old: sets.filter((set) => set !== current),
     current,
     actions: [],
-    status: deployment.status ?? {},
+    status: deployment.status,
     observed,
   }
 }
@@ -97,11 +98,11 @@ export function sum(sets: readonly ReplicaSet[], value: (set: ReplicaSet) => num
 }
 
 export function desiredReplicas(deployment: Deployment): number {
-  return deployment.spec?.replicas ?? 1
+  return deployment.spec.replicas
 }
 
 export function isRollingUpdate(deployment: Deployment): boolean {
-  return (deployment.spec?.strategy?.type ?? 'RollingUpdate') === 'RollingUpdate'
+  return deployment.spec.strategy.type === 'RollingUpdate'
 }
 
 /** maxSurge and maxUnavailable as absolute numbers. */
@@ -115,7 +116,7 @@ export function fenceposts(deployment: Deployment): Fenceposts {
   if (!isRollingUpdate(deployment)) return { maxSurge: 0, maxUnavailable: 0 }
   const replicas = desiredReplicas(deployment)
   const { maxSurge: surge = '25%', maxUnavailable: unavailable = '25%' } =
-    deployment.spec?.strategy?.rollingUpdate ?? {}
+    deployment.spec.strategy.rollingUpdate ?? {}
   const maxSurge = resolveIntOrPercent(surge, replicas, true)
   const resolved = resolveIntOrPercent(unavailable, replicas, false)
   const maxUnavailable = maxSurge === 0 && resolved === 0 ? 1 : resolved
@@ -126,7 +127,15 @@ export function fenceposts(deployment: Deployment): Fenceposts {
 export function isSameTemplate(a: PodTemplateSpec | undefined, b: PodTemplateSpec | undefined): boolean {
   const left = withoutHash(a)
   const right = withoutHash(b)
-  return deepEqual(left, right) || deepEqual(withRoundedAmounts(left), withRoundedAmounts(right))
+  return deepEqual(left, right) || deepEqual(inCurrentForm(left), inCurrentForm(right))
+}
+
+/**
+ * The template as the apiserver would store it today. A Deployment of an earlier release may have another
+ * form.
+ */
+function inCurrentForm(template: PodTemplateSpec): unknown {
+  return withRoundedAmounts(withReturnedFields(template, 'io.k8s.api.core.v1.PodTemplateSpec'))
 }
 
 const resourceLists = new Set(['limits', 'requests', 'overhead'])

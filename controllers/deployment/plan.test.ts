@@ -32,11 +32,11 @@ t.test(
     model.setImage('web:2')
     model.settle()
     t.same(model.sizes(), { 'web:1': 0, 'web:2': 3 })
-    t.match(findCondition(model.deployment.status?.conditions, 'Progressing'), {
+    t.match(findCondition(model.deployment.status.conditions, 'Progressing'), {
       status: 'True',
       reason: 'NewReplicaSetAvailable',
     })
-    t.match(findCondition(model.deployment.status?.conditions, 'Available'), { status: 'True' })
+    t.match(findCondition(model.deployment.status.conditions, 'Available'), { status: 'True' })
     t.equal(model.deployment.metadata.annotations?.['deployment.kubernetes.io/revision'], '2')
     t.end()
   },
@@ -74,7 +74,7 @@ t.test('a stalled rollout is reported after its progress deadline', (t) => {
   t.match(model.lastPlan?.requeueAfterMs, Number)
   model.nowMs += 70_000
   model.settle()
-  t.match(findCondition(model.deployment.status?.conditions, 'Progressing'), {
+  t.match(findCondition(model.deployment.status.conditions, 'Progressing'), {
     status: 'False',
     reason: 'ProgressDeadlineExceeded',
     message: /^ReplicaSet "web-.*" has timed out progressing\.$/,
@@ -120,7 +120,7 @@ function checkStep(
   isScaling: boolean,
 ): void {
   const { maxSurge, maxUnavailable } = fenceposts(model.deployment)
-  const replicas = model.deployment.spec?.replicas ?? 1
+  const replicas = model.deployment.spec.replicas
   const total = model.replicaSets.reduce((sum, set) => sum + sizeOf(set), 0)
   if (total > Math.max(before.total, replicas + maxSurge)) {
     throw new Error(`${total} pods wanted, from ${before.total}, with ${replicas} + ${maxSurge} allowed`)
@@ -160,13 +160,13 @@ t.test('no step goes beyond maxSurge or below maxUnavailable, and every rollout 
         }
         model.settle()
         const image = model.image()
-        const wanted = model.deployment.spec?.replicas ?? 1
+        const wanted = model.deployment.spec.replicas
         for (const [name, size] of Object.entries(model.sizes())) {
           if (size !== (name === image ? wanted : 0))
             throw new Error(`did not converge: ${JSON.stringify(model.sizes())}`)
         }
         const { status } = model.deployment satisfies Deployment
-        if (status?.availableReplicas !== wanted || status.updatedReplicas !== wanted) {
+        if (status.availableReplicas !== wanted || status.updatedReplicas !== wanted) {
           throw new Error(`status did not converge: ${JSON.stringify(status)}`)
         }
       },

@@ -32,7 +32,7 @@ export function planDeployment(observed: ObservedDeployment): DeploymentPlan {
     return { actions: [], status: countedStatus(draft) }
   }
   setPausedCondition(draft)
-  if (observed.deployment.spec?.paused) return planPaused(draft)
+  if (observed.deployment.spec.paused) return planPaused(draft)
   if (isScalingEvent(draft) && canScale(draft)) return planScaled(draft)
   return isRollingUpdate(observed.deployment) ? planRolling(draft) : planRecreate(draft)
 }
@@ -76,6 +76,6 @@ function finish(draft: Draft): DeploymentPlan {
 }
 
 function finishWithCleanup(draft: Draft): DeploymentPlan {
-  if (isComplete(draft.deployment, draft.deployment.status ?? {})) planCleanup(draft)
+  if (isComplete(draft.deployment, draft.deployment.status)) planCleanup(draft)
   return finish(draft)
 }

@@ -53,7 +53,7 @@ export function syncCurrentSet(draft: Draft): boolean {
   const { current, deployment } = draft
   if (!current) return false
   const annotations = currentAnnotations(deployment, current, nextRevision(draft.old))
-  const minReadySeconds = deployment.spec?.minReadySeconds ?? 0
+  const minReadySeconds = deployment.spec.minReadySeconds ?? 0
   const isReady = (current.spec?.minReadySeconds ?? 0) === minReadySeconds
   if (annotations === current.metadata.annotations && isReady) {
     setFoundCondition(draft, current)
@@ -91,9 +91,9 @@ export function createCurrentSet(draft: Draft): void {
 /** Builds the ReplicaSet for the Deployment's template, named after its hash. Pure. */
 function newReplicaSet(draft: Draft, replicas: number): Named<ReplicaSet> {
   const { deployment, old } = draft
-  const { template, selector, minReadySeconds } = deployment.spec ?? {}
-  const hash = podTemplateHash(template, deployment.status?.collisionCount)
-  const labels = { ...template?.metadata?.labels, [podTemplateHashLabel]: hash }
+  const { template, selector, minReadySeconds } = deployment.spec
+  const hash = podTemplateHash(template, deployment.status.collisionCount)
+  const labels = { ...template.metadata.labels, [podTemplateHashLabel]: hash }
   return {
     apiVersion: apiVersionOf(replicaSetResource),
     kind: replicaSetResource.kind,
@@ -111,8 +111,8 @@ function newReplicaSet(draft: Draft, replicas: number): Named<ReplicaSet> {
     spec: {
       replicas,
       minReadySeconds,
-      selector: { ...selector, matchLabels: { ...selector?.matchLabels, [podTemplateHashLabel]: hash } },
-      template: { ...template, metadata: { ...template?.metadata, labels } },
+      selector: { ...selector, matchLabels: { ...selector.matchLabels, [podTemplateHashLabel]: hash } },
+      template: { ...template, metadata: { ...template.metadata, labels } },
     },
   }
 }
@@ -174,8 +174,8 @@ function setFoundCondition(draft: Draft, current: ReplicaSet): void {
  * current.
  */
 export function planCleanup(draft: Draft): void {
-  const limit = draft.deployment.spec?.revisionHistoryLimit
-  if (limit === undefined || limit === 2147483647) return
+  const limit = draft.deployment.spec.revisionHistoryLimit
+  if (limit === 2147483647) return
   const alive = draft.old.filter((set) => set.metadata.deletionTimestamp === undefined)
   const byRevision = [...alive].sort((a, b) => (revisionOf(a) < revisionOf(b) ? -1 : 1))
   for (const replicaSet of byRevision.slice(0, Math.max(alive.length - limit, 0))) {

@@ -101,7 +101,7 @@ function fraction(set: ReplicaSet, deployment: Deployment): number {
   const replicas = desiredReplicas(deployment)
   if (replicas === 0) return -sizeOf(set)
   const maxNow = replicas + fenceposts(deployment).maxSurge
-  const maxBefore = annotatedNumber(set, maxReplicasAnnotation) || deployment.status?.replicas || 0
+  const maxBefore = annotatedNumber(set, maxReplicasAnnotation) || deployment.status.replicas || 0
   if (maxBefore === 0) return 0
   return Math.round((sizeOf(set) * maxNow) / maxBefore) - sizeOf(set)
 }

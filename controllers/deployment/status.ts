@@ -14,8 +14,8 @@ const newSetAvailable = 'NewReplicaSetAvailable'
 const timedOut = 'ProgressDeadlineExceeded'
 
 export function hasProgressDeadline(deployment: Deployment): boolean {
-  const seconds = deployment.spec?.progressDeadlineSeconds
-  return seconds !== undefined && seconds !== null && seconds !== noDeadline
+  const seconds = deployment.spec.progressDeadlineSeconds
+  return seconds !== noDeadline
 }
 
 export interface NextCondition {
@@ -53,7 +53,7 @@ export function setPausedCondition(draft: Draft): void {
   const known = findCondition(draft.status.conditions, 'Progressing')
   if (known?.reason === timedOut) return
   const wasPaused = known?.reason === 'DeploymentPaused'
-  const isPaused = deployment.spec?.paused === true
+  const isPaused = deployment.spec.paused === true
   if (isPaused === wasPaused) return
   draft.status = withCondition(draft.status, {
     type: 'Progressing',
@@ -82,7 +82,7 @@ export function countedStatus(draft: Draft): DeploymentStatus {
     terminatingReplicas: sets.some(({ status }) => status?.terminatingReplicas !== undefined)
       ? sum(sets, (set) => set.status?.terminatingReplicas ?? 0)
       : undefined,
-    collisionCount: deployment.status?.collisionCount,
+    collisionCount: deployment.status.collisionCount,
   }
   return withCondition(counted, {
     type: 'Available',
@@ -129,7 +129,7 @@ function withProgress(draft: Draft, status: DeploymentStatus): DeploymentStatus 
     const message = `${subject(draft)} has successfully progressed.`
     return progressing({ status: 'True', reason: newSetAvailable, message })
   }
-  if (isProgressing(deployment.status ?? {}, status)) {
+  if (isProgressing(deployment.status, status)) {
     const message = `${subject(draft)} is progressing.`
     return progressing({ status: 'True', reason: 'ReplicaSetUpdated', message, force: true })
   }
@@ -174,8 +174,8 @@ function isTimedOut(deployment: Deployment, status: DeploymentStatus, nowMs: num
 
 function deadlineOf(deployment: Deployment, condition: DeploymentCondition): number | undefined {
   const sinceMs = parseTime(condition.lastUpdateTime)
-  const seconds = deployment.spec?.progressDeadlineSeconds
-  return sinceMs === undefined || seconds === undefined ? undefined : sinceMs + seconds * 1000
+  const seconds = deployment.spec.progressDeadlineSeconds
+  return sinceMs === undefined ? undefined : sinceMs + seconds * 1000
 }
 
 /** When to check the progress deadline; undefined if it does not apply. */
@@ -184,7 +184,7 @@ export function progressCheckAfterMs(draft: Draft, status: DeploymentStatus): nu
   const condition = findCondition(status.conditions, 'Progressing')
   if (!hasProgressDeadline(deployment) || !condition) return undefined
   if (isComplete(deployment, status) || condition.reason === timedOut) return undefined
-  if (deployment.spec?.paused || condition.reason === newSetAvailable) return undefined
+  if (deployment.spec.paused || condition.reason === newSetAvailable) return undefined
   const deadlineMs = deadlineOf(deployment, condition)
   return deadlineMs === undefined ? undefined : Math.max(deadlineMs - observed.nowMs, 0) + 1000
 }

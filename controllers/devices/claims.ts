@@ -27,7 +27,7 @@ export const resourceClaimController: Controller = {
     setup.watch(resourceClaimTemplates, optional)
     setup.reconcileEach(podResource, {
       name: 'resource-claim-pods',
-      when: (pod) => pod.spec?.resourceClaims !== undefined && isPodActive(pod),
+      when: (pod) => pod.spec.resourceClaims !== undefined && isPodActive(pod),
       reconcile: reconcilePod,
     })
     setup.reconcileEach(resourceClaims, {
@@ -44,12 +44,12 @@ function isDone(pod: Pod): boolean {
 }
 
 async function reconcilePod(context: ControllerContext, pod: Pod): Promise<void> {
-  for (const entry of pod.spec?.resourceClaims ?? []) {
+  for (const entry of pod.spec.resourceClaims ?? []) {
     const name = claimNameOf(pod, entry)
     const claim = name ? context.read(resourceClaims, optional).get(pod.metadata.namespace, name) : undefined
     if (claim) await reserveIfBound(context, pod, claim)
     // A claim that was deleted before the pod started is made again.
-    else if (entry.resourceClaimTemplateName && name !== null && pod.status?.phase === 'Pending')
+    else if (entry.resourceClaimTemplateName && name !== null && pod.status.phase === 'Pending')
       await createClaim(context, pod, entry).catch((error: unknown) => {
         const message = `PodResourceClaim ${entry.name}: ${messageOf(error)}`
         if (!context.signal.aborted)
@@ -97,7 +97,7 @@ async function createClaim(context: ControllerContext, pod: Pod, entry: PodResou
 /** A pod that was created with a node name has bypassed the scheduler, which reserves claims otherwise. */
 async function reserveIfBound(context: ControllerContext, pod: Pod, claim: ResourceClaim): Promise<void> {
   const { name, namespace, uid } = pod.metadata
-  const { allocation, reservedFor = [] } = claim.status ?? {}
+  const { allocation, reservedFor = [] } = claim.status
   if (
     !isPodScheduled(pod) ||
     !allocation ||
@@ -117,7 +117,7 @@ async function reconcileClaim(context: ControllerContext, claim: ResourceClaim):
     const pod = context.read(podResource).get(claim.metadata.namespace, name)
     return pod?.metadata.uid === uid ? pod : undefined
   }
-  const { reservedFor: consumers = [], allocation } = claim.status ?? {}
+  const { reservedFor: consumers = [], allocation } = claim.status
   const reservedFor = consumers.filter((consumer) => {
     if (consumer.apiGroup || consumer.resource !== 'pods') return true
     const pod = podOf(consumer)

@@ -26,7 +26,7 @@ export const deviceTaintEvictionController: Controller = {
     setup.reconcileEach(podResource, {
       name: 'device-taint-eviction',
       when: (pod) =>
-        pod.spec?.resourceClaims !== undefined &&
+        pod.spec.resourceClaims !== undefined &&
         isPodScheduled(pod) &&
         !isPodTerminal(pod) &&
         !isPodTerminating(pod),
@@ -41,7 +41,7 @@ async function reconcile(context: ControllerContext, pod: Pod): Promise<Reconcil
   const times = claimNamesOf(pod)
     .map((name) => context.read(resourceClaims, optional).get(pod.metadata.namespace, name))
     .filter(isDefined)
-    .filter(({ status }) => status?.reservedFor?.some(({ uid }) => uid === pod.metadata.uid))
+    .filter(({ status }) => status.reservedFor?.some(({ uid }) => uid === pod.metadata.uid))
     .flatMap(resultsOf)
     .map((result) => evictionMs(pod, taintsOf(slices, result), nowMs, result.tolerations ?? []))
     .filter(isDefined)
@@ -53,7 +53,7 @@ async function reconcile(context: ControllerContext, pod: Pod): Promise<Reconcil
 }
 
 function resultsOf({ status }: ResourceClaim): readonly DeviceRequestAllocationResult[] {
-  return status?.allocation?.devices?.results ?? []
+  return status.allocation?.devices?.results ?? []
 }
 
 /** The taints of an allocated device, according to the newest generation of its pool. */

@@ -76,7 +76,7 @@ t.test('a stale DisruptionTarget condition is reset', async (t) => {
   const targets = reasons.map(
     (reason) =>
       findCondition(
-        world.api.get(pods, 'default', reason.toLowerCase())?.status?.conditions,
+        world.api.get(pods, 'default', reason.toLowerCase())?.status.conditions,
         'DisruptionTarget',
       )?.status,
   )

@@ -30,7 +30,7 @@ async function reconcile(
   budget: PodDisruptionBudget,
 ): Promise<ReconcileResult | void> {
   const { namespace } = budget.metadata
-  const selector = labelSelectorFrom(budget.spec?.selector)
+  const selector = labelSelectorFrom(budget.spec.selector)
   const pods = context
     .read(podResource)
     .list(namespace, ({ metadata }) => matchesLabels(selector, metadata.labels))

@@ -1,16 +1,16 @@
 import t from 'tap'
 import { replicaSets } from '../../lib/api/apps/replica-set.ts'
-import type { PodDisruptionBudget, ReplicaSet } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { PodDisruptionBudget, ReplicaSet, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { PodDisruptionBudgetSpec } from '../../lib/api/types.ts'
 import { planBudget } from './plan.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 
-const owner: ReplicaSet = {
+const owner: ReplicaSet = persisted<Unsaved<ReplicaSet>>({
   apiVersion: 'apps/v1',
   kind: 'ReplicaSet',
   metadata: persistedMeta({ name: 'web', namespace: 'default', uid: 'uid-set' }),
-}
+})
 const pods = ['a', 'b', 'c', 'd'].map((name) =>
   podOf({ name, owner: { object: owner, resource: replicaSets } }),
 )
@@ -20,13 +20,13 @@ function budgetOf(
   spec: PodDisruptionBudgetSpec,
   status?: PodDisruptionBudget['status'],
 ): PodDisruptionBudget {
-  return {
+  return persisted<Unsaved<PodDisruptionBudget>>({
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
     metadata: persistedMeta({ name: 'b', generation: 2 }),
     spec,
     status,
-  }
+  })
 }
 
 t.test('disruptionsAllowed is the number of healthy pods above the desired minimum', (t) => {

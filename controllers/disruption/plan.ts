@@ -61,7 +61,7 @@ export function planBudget(observed: ObservedBudget): BudgetPlan {
     disruptedPods: Object.keys(disrupted.pods).length > 0 ? disrupted.pods : undefined,
     observedGeneration: budget.metadata.generation,
     conditions: setCondition(
-      budget.status?.conditions,
+      budget.status.conditions,
       allowedCondition(budget, disruptionsAllowed),
       formatTime(nowMs),
     ),
@@ -84,7 +84,7 @@ const unmanaged = {
 
 /** The plan if a scale is unknown. It keeps the last counts and the generation that they belong to. */
 function planUnknown({ budget, pods, scaleOf, nowMs }: ObservedBudget): BudgetPlan {
-  const { conditions, observedGeneration } = budget.status ?? {}
+  const { conditions, observedGeneration } = budget.status
   // Sort the names, so that the message does not depend on the order of a leader's cache.
   const [name] = pods
     .filter((pod) => controllerOf(pod) && !scaleOf(pod))
@@ -101,9 +101,6 @@ function planUnknown({ budget, pods, scaleOf, nowMs }: ObservedBudget): BudgetPl
   }
   return {
     status: {
-      currentHealthy: 0,
-      desiredHealthy: 0,
-      expectedPods: 0,
       ...budget.status,
       disruptionsAllowed: 0,
       conditions: setCondition(conditions, failed, formatTime(nowMs)),
@@ -118,7 +115,7 @@ function planUnknown({ budget, pods, scaleOf, nowMs }: ObservedBudget): BudgetPl
 
 /** Whether the budget is relative to the replicas of its pods' workloads. */
 export function needsScale({ spec }: PodDisruptionBudget): boolean {
-  return spec?.maxUnavailable !== undefined || typeof spec?.minAvailable === 'string'
+  return spec.maxUnavailable !== undefined || typeof spec.minAvailable === 'string'
 }
 
 function allowedCondition(budget: PodDisruptionBudget, allowed: number): Condition {
@@ -135,7 +132,7 @@ function allowedCondition(budget: PodDisruptionBudget, allowed: number): Conditi
 
 /** Pods that the eviction API has recorded but whose deletion has not been observed yet. */
 function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
-  const disrupted = budget.status?.disruptedPods ?? {}
+  const disrupted = budget.status.disruptedPods ?? {}
   const kept: Record<string, string> = {}
   const overdue: string[] = []
   let untilMs: number | undefined
@@ -160,7 +157,7 @@ function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
 function expectedCounts(
   observed: ObservedBudget,
 ): { expectedPods: number; desiredHealthy: number } | undefined {
-  const { maxUnavailable, minAvailable } = observed.budget.spec ?? {}
+  const { maxUnavailable, minAvailable } = observed.budget.spec
   if (maxUnavailable !== undefined && maxUnavailable !== null) {
     const expectedPods = expectedScale(observed)
     if (expectedPods === undefined) return undefined

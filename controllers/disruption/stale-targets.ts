@@ -21,7 +21,7 @@ export function resetStaleTargets(setup: ControllerSetup): void {
 
 /** When the condition becomes stale. Undefined if never, as when the kubelet ends an undeleted pod. */
 function staleAtMs(pod: Pod): number | undefined {
-  const target = findCondition(pod.status?.conditions, 'DisruptionTarget')
+  const target = findCondition(pod.status.conditions, 'DisruptionTarget')
   if (target?.status !== 'True' || target.reason === 'TerminationByKubelet') return undefined
   if (isPodTerminating(pod) || isPodTerminal(pod)) return undefined
   return (parseTime(target.lastTransitionTime) ?? 0) + disruptedTimeoutMs

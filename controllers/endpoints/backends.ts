@@ -37,13 +37,13 @@ export interface BackendGroup {
 export type AddressType = 'IPv4' | 'IPv6'
 
 export function isHeadless(service: Service): boolean {
-  return service.spec?.clusterIP === 'None'
+  return service.spec.clusterIP === 'None'
 }
 
 /** The address types that the Service needs slices for. */
 export function addressTypes(service: Service): readonly AddressType[] {
-  const families = service.spec?.ipFamilies ?? []
-  if (families.length === 0) return [service.spec?.clusterIP?.includes(':') ? 'IPv6' : 'IPv4']
+  const families = service.spec.ipFamilies ?? []
+  if (families.length === 0) return [service.spec.clusterIP?.includes(':') ? 'IPv6' : 'IPv4']
   return families.map((family) => (family === 'IPv6' ? 'IPv6' : 'IPv4'))
 }
 
@@ -75,23 +75,23 @@ function compareBackends(a: Backend, b: Backend): number {
 /** Undefined for a terminal pod, or one without an address of this family. */
 function backendOf(service: Service, pod: Pod, type: AddressType): Backend | undefined {
   if (isPodTerminal(pod)) return undefined
-  const ips = pod.status?.podIPs?.map(({ ip }) => ip) ?? (pod.status?.podIP ? [pod.status.podIP] : [])
+  const ips = pod.status.podIPs?.map(({ ip }) => ip) ?? (pod.status.podIP ? [pod.status.podIP] : [])
   const address = ips.find((ip) => ip.includes(':') === (type === 'IPv6'))
   if (!address) return undefined
   const terminating = isPodTerminating(pod)
   const serving = isPodReady(pod)
-  const ready = service.spec?.publishNotReadyAddresses === true || (serving && !terminating)
-  const { hostname, subdomain } = pod.spec ?? {}
+  const ready = service.spec.publishNotReadyAddresses === true || (serving && !terminating)
+  const { hostname, subdomain } = pod.spec
   const isNamed = hostname && subdomain === service.metadata.name
   return { pod, address, ready, serving, terminating, ...(isNamed ? { hostname } : {}) }
 }
 
 function portsOf(service: Service, pod: Pod): readonly BackendPort[] {
-  return (service.spec?.ports ?? [])
+  return (service.spec.ports ?? [])
     .map((servicePort) => {
       const port = targetPort(servicePort, pod)
       if (port === undefined) return undefined
-      const { name = '', protocol = 'TCP', appProtocol } = servicePort
+      const { name = '', protocol, appProtocol } = servicePort
       return { name, port, protocol, ...(appProtocol === undefined ? {} : { appProtocol }) }
     })
     .filter(isDefined)
@@ -102,11 +102,11 @@ export function targetPort(servicePort: ServicePort, pod: Pod): number | undefin
   const target = servicePort.targetPort ?? servicePort.port
   if (typeof target === 'number') return target === 0 ? servicePort.port : target
   const containers = [
-    ...(pod.spec?.containers ?? []),
-    ...(pod.spec?.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always'),
+    ...pod.spec.containers,
+    ...(pod.spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always'),
   ]
   const named = containers
     .flatMap(({ ports }) => ports ?? [])
-    .find(({ name, protocol = 'TCP' }) => name === target && protocol === (servicePort.protocol ?? 'TCP'))
+    .find(({ name, protocol }) => name === target && protocol === (servicePort.protocol ?? 'TCP'))
   return named?.containerPort
 }

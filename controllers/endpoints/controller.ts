@@ -53,11 +53,11 @@ function ownService({ metadata }: EndpointSlice): readonly string[] {
 
 /** Whether the Service has a selector and is not an ExternalName. */
 function isManaged({ spec }: Service): boolean {
-  return spec?.type !== 'ExternalName' && Object.keys(spec?.selector ?? {}).length > 0
+  return spec.type !== 'ExternalName' && Object.keys(spec.selector ?? {}).length > 0
 }
 
 function backendsOf(context: ControllerContext, { metadata, spec }: Service): readonly Pod[] {
-  const wanted = Object.entries(spec?.selector ?? {})
+  const wanted = Object.entries(spec.selector ?? {})
   const isSelected = (pod: Pod): boolean =>
     wanted.every(([key, value]) => pod.metadata.labels?.[key] === value)
   return context.read(podResource).list(metadata.namespace, isSelected)
@@ -95,7 +95,7 @@ async function reconcileSlices(context: ControllerContext, service: Service): Pr
   throwIfFailed(refusal)
   if (isTopologyAware(service)) reportHints(context, observed, plan)
   const stranded = observed.pods.find((pod) => isStranded(pod, observed))
-  if (stranded) warn(`skipping Pod ${stranded.metadata.name}: Node ${stranded.spec?.nodeName} Not Found`)
+  if (stranded) warn(`skipping Pod ${stranded.metadata.name}: Node ${stranded.spec.nodeName} Not Found`)
 }
 
 function reportHints(

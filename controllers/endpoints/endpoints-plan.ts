@@ -75,9 +75,9 @@ function subsetsOf(
 /** Unlike in slices, each port appears once, together with the other ports that the same pods serve. */
 function groupsOf(service: Service, pods: readonly Pod[]): readonly BackendGroup[] {
   // Terminating pods are omitted, because Endpoints cannot express "serving but terminating".
-  const usable = service.spec?.publishNotReadyAddresses ? pods : pods.filter((pod) => !isPodTerminating(pod))
+  const usable = service.spec.publishNotReadyAddresses ? pods : pods.filter((pod) => !isPodTerminating(pod))
   const groups = backendGroups(service, usable, addressTypes(service)[0] ?? 'IPv4')
-  if (!service.spec?.ports?.length) return groups
+  if (!service.spec.ports?.length) return groups
   const packed = new Map<string, BackendGroup>()
   const ports = new Map(
     groups.flatMap((group) => group.ports.map((port) => [canonicalJson(port), port] as const)),
@@ -98,7 +98,7 @@ function addressOf({ address, pod, hostname }: Backend): EndpointAddress {
   return {
     ip: address,
     ...(hostname === undefined ? {} : { hostname }),
-    ...(pod.spec?.nodeName ? { nodeName: pod.spec.nodeName } : {}),
+    ...(pod.spec.nodeName ? { nodeName: pod.spec.nodeName } : {}),
     targetRef: { kind: 'Pod', namespace, name, uid },
   }
 }

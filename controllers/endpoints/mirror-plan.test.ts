@@ -1,13 +1,18 @@
 import t from 'tap'
-import type { Endpoints, EndpointSlice, Service } from '../../lib/api/persisted.ts'
+import type { Endpoints, EndpointSlice, Service, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { planMirror } from './mirror-plan.ts'
 
 const metadata = persistedMeta({ name: 'db', namespace: 'default', uid: 'uid-db' })
-const service: Service = { apiVersion: 'v1', kind: 'Service', metadata, spec: { ports: [{ port: 5432 }] } }
+const service: Service = persisted<Unsaved<Service>>({
+  apiVersion: 'v1',
+  kind: 'Service',
+  metadata,
+  spec: { ports: [{ port: 5432 }] },
+})
 
 function endpointsOf(ips: readonly string[], more: Partial<Endpoints['metadata']> = {}): Endpoints {
-  return {
+  return persisted<Unsaved<Endpoints>>({
     apiVersion: 'v1',
     kind: 'Endpoints',
     metadata: persistedMeta({ ...metadata, labels: { team: 'a' }, ...more }),
@@ -18,7 +23,7 @@ function endpointsOf(ips: readonly string[], more: Partial<Endpoints['metadata']
         ports: [{ name: 'sql', port: 5432, protocol: 'TCP' }],
       },
     ],
-  }
+  })
 }
 
 t.test('each address family gets its own slices, and a second sync writes nothing', (t) => {
@@ -59,7 +64,7 @@ t.test('nothing is mirrored with a selector, without a Service, or with skip-mir
   const left = (observed: { endpoints?: Endpoints; service?: Service; slices?: readonly EndpointSlice[] }) =>
     slices.length - planMirror({ endpoints, service, slices, ...observed }).delete.length
   t.equal(left({}), 1)
-  t.equal(left({ service: { ...service, spec: { selector: { app: 'db' } } } }), 0)
+  t.equal(left({ service: { ...service, spec: { ...service.spec, selector: { app: 'db' } } } }), 0)
   t.equal(planMirror({ endpoints, service: undefined, slices }).delete.length, 1)
   t.equal(planMirror({ endpoints: undefined, service, slices }).delete.length, 1)
   const labels = { 'endpointslice.kubernetes.io/skip-mirror': 'true' }

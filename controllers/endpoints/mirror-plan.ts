@@ -35,7 +35,7 @@ export interface ObservedEndpoints {
 function isMirrored(endpoints: Endpoints, service: Service): boolean {
   const { labels, annotations } = endpoints.metadata
   const isLock = annotations?.[leaderAnnotation] !== undefined
-  return labels?.[skipLabel] !== 'true' && !isLock && service.spec?.selector === undefined
+  return labels?.[skipLabel] !== 'true' && !isLock && service.spec.selector === undefined
 }
 
 /**

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import type { EndpointSlice, Pod, Service } from '../../lib/api/persisted.ts'
+import type { EndpointSlice, Pod, Service, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
@@ -8,7 +8,7 @@ import { planEndpoints } from './endpoints-plan.ts'
 import { planSlices } from './slice-plan.ts'
 import { endpointsPerSliceMax } from './slices.ts'
 
-const service: Service = {
+const service: Service = persisted<Unsaved<Service>>({
   apiVersion: 'v1',
   kind: 'Service',
   metadata: persistedMeta({ name: 'web', namespace: 'default', uid: 'uid-svc', labels: { team: 'a' } }),
@@ -17,7 +17,7 @@ const service: Service = {
     ipFamilies: ['IPv4'],
     ports: [{ name: 'http', port: 80, targetPort: 'web', protocol: 'TCP' }],
   },
-}
+})
 
 function podAt(index: number, more: Partial<Parameters<typeof podOf>[0]> & { port?: number } = {}): Pod {
   const containers = [{ name: 'c', ports: [{ name: 'web', containerPort: more.port ?? 8080 }] }]
@@ -86,7 +86,13 @@ t.test('with PreferClose a ready endpoint is hinted to its own zone', (t) => {
     pods: [podAt(1), podAt(2, { ready: false })],
     slices: [],
     nodes: () => [],
-    node: () => ({ apiVersion: 'v1', kind: 'Node', metadata: persistedMeta({ name: 'n1', labels: zone }) }),
+    node: () => ({
+      apiVersion: 'v1',
+      kind: 'Node',
+      metadata: persistedMeta({ name: 'n1', labels: zone }),
+      spec: {},
+      status: {},
+    }),
   })
   t.match(create[0]?.endpoints, [{ hints: { forZones: [{ name: 'z1' }] } }, { hints: undefined, zone: 'z1' }])
   t.end()
@@ -124,7 +130,7 @@ t.test('slices contain exactly the pods, at most 100 each, and converge in one s
       for (const indexes of steps) {
         const pods = [...new Set(indexes)].map((index) => podAt(index))
         slices = apply(slices, pods).slices
-        const expected = pods.map(({ status }) => status?.podIP ?? '').toSorted()
+        const expected = pods.map(({ status }) => status.podIP ?? '').toSorted()
         if (JSON.stringify(addresses(slices)) !== JSON.stringify(expected))
           throw new Error("the addresses differ from the pods'")
         if (slices.some(({ endpoints }) => endpoints.length > endpointsPerSliceMax))

@@ -59,8 +59,8 @@ export function planSlices(observed: ObservedService): SlicePlan {
 
 /** Whether the pod has an address, but is left out because its node does not exist. */
 export function isStranded(pod: Pod, { service, node }: ObservedService): boolean {
-  if (service.spec?.publishNotReadyAddresses || !pod.status?.podIP || isPodTerminal(pod)) return false
-  return node(pod.spec?.nodeName ?? '') === undefined
+  if (service.spec.publishNotReadyAddresses || !pod.status.podIP || isPodTerminal(pod)) return false
+  return node(pod.spec.nodeName ?? '') === undefined
 }
 
 function ownerOf(service: Service): SliceOwner {
@@ -81,7 +81,7 @@ function ownerOf(service: Service): SliceOwner {
 function endpointOf(backend: Backend, { node }: ObservedService): Endpoint {
   const { pod, address, ready, serving, terminating, hostname } = backend
   const { name, namespace, uid } = pod.metadata
-  const nodeName = pod.spec?.nodeName
+  const nodeName = pod.spec.nodeName
   const zone = nodeName ? node(nodeName)?.metadata.labels?.[zoneLabel] : undefined
   return {
     addresses: [address],
@@ -102,7 +102,7 @@ function withHints(
     groups.flatMap(({ endpoints }) => endpoints),
     nodes,
   )
-  const prefersNode = service.spec?.trafficDistribution === 'PreferSameNode' && !isTopologyAware(service)
+  const prefersNode = service.spec.trafficDistribution === 'PreferSameNode' && !isTopologyAware(service)
   const hinted = (endpoint: Endpoint): Endpoint => {
     const name = zones.get(endpoint)
     const { nodeName, conditions } = endpoint

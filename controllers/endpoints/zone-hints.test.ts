@@ -1,23 +1,24 @@
 import t from 'tap'
-import type { Node, Service } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { Node, Service, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { hintedZones, zoneLabel } from './zone-hints.ts'
 
-const service: Service = {
+const service: Service = persisted<Unsaved<Service>>({
   apiVersion: 'v1',
   kind: 'Service',
   metadata: persistedMeta({ annotations: { 'service.kubernetes.io/topology-mode': 'Auto' } }),
-}
+})
 
 /** Each letter is the zone of one node or endpoint, and `-` means no zone. */
 function hints(zonesOf: { nodes: string; endpoints: string }): string {
   const nodes = zonesOf.nodes.split('').map(
-    (zone): Node => ({
-      apiVersion: 'v1',
-      kind: 'Node',
-      metadata: persistedMeta({ labels: zone === '-' ? {} : { [zoneLabel]: zone } }),
-      status: { allocatable: { cpu: '4' }, conditions: [{ type: 'Ready', status: 'True' }] },
-    }),
+    (zone): Node =>
+      persisted<Unsaved<Node>>({
+        apiVersion: 'v1',
+        kind: 'Node',
+        metadata: persistedMeta({ labels: zone === '-' ? {} : { [zoneLabel]: zone } }),
+        status: { allocatable: { cpu: '4' }, conditions: [{ type: 'Ready', status: 'True' }] },
+      }),
   )
   const endpoints = zonesOf.endpoints
     .split('')

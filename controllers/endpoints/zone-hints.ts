@@ -34,7 +34,7 @@ export function hintedZones(
   const ready = endpoints.filter(({ conditions }) => conditions?.ready)
   if (isTopologyAware(service)) return proportionalZones(ready, nodes())
   return new Map(
-    ['PreferClose', 'PreferSameZone', 'PreferSameNode'].includes(service.spec?.trafficDistribution ?? '')
+    ['PreferClose', 'PreferSameZone', 'PreferSameNode'].includes(service.spec.trafficDistribution ?? '')
       ? ready.map((endpoint) => [endpoint, endpoint.zone])
       : [],
   )
@@ -51,7 +51,7 @@ export function isTopologyAware({ metadata: { annotations } }: Service): boolean
 export function capacityOf(node: Node): Capacity | undefined {
   const { labels = {} } = node.metadata
   if (!isNodeReady(node) || controlPlaneLabels.some((label) => label in labels)) return undefined
-  return { zone: labels[zoneLabel], milliCpu: toMilli(parseQuantity(node.status?.allocatable?.['cpu'] ?? 0)) }
+  return { zone: labels[zoneLabel], milliCpu: toMilli(parseQuantity(node.status.allocatable?.['cpu'] ?? 0)) }
 }
 
 function proportionalZones(

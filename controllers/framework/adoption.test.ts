@@ -1,15 +1,16 @@
 import t from 'tap'
 import { replicaSets } from '../../lib/api/apps/replica-set.ts'
 import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
-import type { ReplicaSet } from '../../lib/api/persisted.ts'
+import type { ReplicaSet, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted } from '../../lib/api/testing/persisted-meta.ts'
 import { podOf } from '../testing/objects.ts'
 import { planAdoption } from './adoption.ts'
 
-const owner: ReplicaSet = {
+const owner: ReplicaSet = persisted<Unsaved<ReplicaSet>>({
   apiVersion: 'apps/v1',
   kind: 'ReplicaSet',
   metadata: { name: 'web', namespace: 'default', uid: 'uid-web', resourceVersion: '1' },
-}
+})
 const other: ReplicaSet = { ...owner, metadata: { ...owner.metadata, uid: 'uid-other' } }
 const selector = labelSelectorFrom({ matchLabels: { app: 'web' } })
 const labels = { app: 'web' }

@@ -5,7 +5,7 @@ import { commonKinds } from '../../lib/api/catalog.ts'
 import type { Resource } from '../../lib/api/kind.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { isArray, isObject, valueAt } from '../../lib/api/meta/json.ts'
-import type { APIService } from '../../lib/api/types.ts'
+import type { APIService } from '../../lib/api/persisted.ts'
 import { type ApiObject, keyOf, listAll } from '../../lib/client/index.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { ignoreNotFound } from './errors.ts'
@@ -54,7 +54,7 @@ export async function discoverStoredResources(
   const listed = new Set([...builtIn, ...resources.map(({ group, resource }) => `${resource}.${group}`)])
   for (const name of definitions.map(keyOf).filter((each) => !listed.has(each))) {
     const definition = await ignoreNotFound(client.resource(customResourceDefinitions).get(name))
-    if (!definition || !isConditionTrue(definition.status?.conditions, 'Established')) continue
+    if (!definition || !isConditionTrue(definition.status.conditions, 'Established')) continue
     const { group, names, scope, versions } = definition.spec
     const version = (versions.find(({ served }) => served) ?? versions[0])?.name ?? ''
     apis.add(`${group}/${version}`)
@@ -69,7 +69,7 @@ export async function discoverStoredResources(
     })
   }
   const omitted = services
-    .map(({ spec }) => (spec?.service ? `${spec.group}/${spec.version}` : undefined))
+    .map(({ spec }) => (spec.service ? `${spec.group}/${spec.version}` : undefined))
     .filter(isDefined)
     .filter((api) => !discovered.versions.has(api))
   const unknown = [...new Set([...discovered.unknown, ...omitted])].filter((api) => !metricsApi.test(api))

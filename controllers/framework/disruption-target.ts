@@ -16,7 +16,7 @@ export function withDisruptionTarget(
   }
   return {
     ...pod,
-    status: { ...pod.status, conditions: setCondition(pod.status?.conditions, target, context.now()) },
+    status: { ...pod.status, conditions: setCondition(pod.status.conditions, target, context.now()) },
   }
 }
 

@@ -31,7 +31,7 @@ export function rankForDeletion(
 ): readonly Pod[] {
   const perNode = new Map<string, number>()
   for (const { spec } of siblings) {
-    const node = spec?.nodeName ?? ''
+    const node = spec.nodeName ?? ''
     if (node !== '') perNode.set(node, (perNode.get(node) ?? 0) + 1)
   }
   const ranked = pods.map((pod) => ({ pod, rank: rankOf(pod, perNode, nowMs) }))
@@ -45,13 +45,13 @@ interface Rank {
 }
 
 function rankOf(pod: Pod, perNode: ReadonlyMap<string, number>, nowMs: number): Rank {
-  const node = pod.spec?.nodeName ?? ''
+  const node = pod.spec.nodeName ?? ''
   const isReady = isPodReady(pod)
   const readyMs = isReady ? parseTime(podCondition(pod, 'Ready')?.lastTransitionTime) : undefined
   return {
     numbers: [
       node === '' ? 0 : 1,
-      phaseRank[pod.status?.phase ?? ''] ?? 0,
+      phaseRank[pod.status.phase ?? ''] ?? 0,
       isReady ? 1 : 0,
       deletionCost(pod),
       -(perNode.get(node) ?? 0),
@@ -71,7 +71,7 @@ function ageBucket(sinceMs: number | undefined, nowMs: number): number {
 }
 
 function restartsOf(pod: Pod): number {
-  return Math.max(0, ...(pod.status?.containerStatuses ?? []).map((status) => status.restartCount))
+  return Math.max(0, ...(pod.status.containerStatuses ?? []).map((status) => status.restartCount))
 }
 
 function compareRanks(a: Rank, b: Rank): number {

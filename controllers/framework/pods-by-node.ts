@@ -6,5 +6,5 @@ export const nodeNameIndex = 'node-name'
 
 /** Pods by the node that they are bound to. */
 export function watchPodsByNode(setup: ControllerSetup): void {
-  setup.watch(podResource).addIndex(nodeNameIndex, (pod) => (pod.spec?.nodeName ? [pod.spec.nodeName] : []))
+  setup.watch(podResource).addIndex(nodeNameIndex, (pod) => (pod.spec.nodeName ? [pod.spec.nodeName] : []))
 }

@@ -3,7 +3,7 @@ import { controllerRevisions } from '../../lib/api/apps/controller-revision.ts'
 import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
 import { daemonSets } from '../../lib/api/apps/daemon-set.ts'
 import { defaultFeatures, resolveFeatures } from '../../lib/api/features.ts'
-import type { ControllerRevision, DaemonSet, StatefulSet } from '../../lib/api/persisted.ts'
+import type { ControllerRevision, DaemonSet, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
 import { controllerOf } from '../../lib/api/meta/owner.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
@@ -13,11 +13,11 @@ import { statefulSetOf } from '../testing/objects.ts'
 import { hashOfRevision, planHistory } from './revisions.ts'
 import { templatePatch } from './template-patch.ts'
 
-const owner: DaemonSet = {
+const owner: DaemonSet = persisted<Unsaved<DaemonSet>>({
   apiVersion: 'apps/v1',
   kind: 'DaemonSet',
   metadata: persistedMeta({ name: 'd', namespace: 'default', uid: 'u' }),
-}
+})
 const template = (image: string) => ({ spec: { containers: [{ name: 'c', image }] } })
 const plan = (image: string, revisions: readonly ControllerRevision[], collisionCount?: number) =>
   planHistory({
@@ -33,10 +33,10 @@ t.test('a new template gets the next revision, and a rolled-back one is renumber
   const first = plan('a', [])
   t.equal(first.type, 'create')
   t.equal(first.revision.revision, 1)
-  t.equal(plan('a', [first.revision].map(persisted)).type, 'keep')
-  const second = plan('b', [first.revision].map(persisted))
+  t.equal(plan('a', [first.revision].map(persisted<Unsaved<ControllerRevision>>)).type, 'keep')
+  const second = plan('b', [first.revision].map(persisted<Unsaved<ControllerRevision>>))
   t.same([second.type, second.revision.revision], ['create', 2])
-  const back = plan('a', [second.revision, first.revision].map(persisted))
+  const back = plan('a', [second.revision, first.revision].map(persisted<Unsaved<ControllerRevision>>))
   t.same(
     [back.type, back.revision.revision, back.revision.metadata.name],
     ['renumber', 3, first.revision.metadata.name],
@@ -55,7 +55,7 @@ t.test('a collision changes the name, and the label is the hash', (t) => {
 t.test('differently serialized revisions of one template are equal', (t) => {
   const { revision } = plan('a', [])
   const older = { ...revision, data: { spec: { template: { ...template('a'), $patch: 'replace' } } } }
-  t.equal(plan('a', [older].map(persisted)).type, 'keep')
+  t.equal(plan('a', [older].map(persisted<Unsaved<ControllerRevision>>)).type, 'keep')
   t.end()
 })
 
@@ -68,7 +68,11 @@ t.test('a revision of Kubernetes 1.33 stays current in later releases, whose byt
 })
 
 t.test('revisions of StatefulSets are named by upstream’s hash of the bytes', (t) => {
-  const set: StatefulSet = { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata: owner.metadata }
+  const set: StatefulSet = persisted<Unsaved<StatefulSet>>({
+    apiVersion: 'apps/v1',
+    kind: 'StatefulSet',
+    metadata: owner.metadata,
+  })
   const { revision } = planHistory({
     owner: set,
     resource: statefulSets,

@@ -116,7 +116,7 @@ function sortRevisions(revisions: readonly ControllerRevision[]): readonly Contr
   return [...revisions].sort(
     (a, b) =>
       a.revision - b.revision ||
-      compareTexts(a.metadata.creationTimestamp ?? '', b.metadata.creationTimestamp ?? '') ||
+      compareTexts(a.metadata.creationTimestamp, b.metadata.creationTimestamp) ||
       compareTexts(a.metadata.name, b.metadata.name),
   )
 }

@@ -42,7 +42,7 @@ async function isKindRemoved(client: ReadClient, { group, version, resource }: R
   if (await ignoreNotFound(client.resource(customResourceDefinitions).get(`${resource}.${group}`)))
     return false
   const { items } = await listAll(client.resource(apiServices))
-  return !items.some(({ spec }) => spec?.service && spec.group === group)
+  return !items.some(({ spec }) => spec.service && spec.group === group)
 }
 
 export interface Dependent {

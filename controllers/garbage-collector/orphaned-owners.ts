@@ -66,5 +66,5 @@ export class OrphanedOwners {
 
 /** Each controller-manager of `skedia up` has a mirror pod, whose image names its release. */
 function ignoresRecord({ spec }: Pod): boolean {
-  return /^skedia\.local\/controller-manager:0\.[0-7]\./.test(spec?.containers[0]?.image ?? '')
+  return /^skedia\.local\/controller-manager:0\.[0-7]\./.test(spec.containers[0]?.image ?? '')
 }

@@ -295,9 +295,7 @@ t.test('a namespace is not finalized while discovery omits an extension server',
   put(world, widgets, 'content')
   world.api.delete(namespaces, undefined, 'default')
   await world.run(5000)
-  t.match(world.api.get(namespaces, undefined, 'default')?.status?.conditions, [
-    { reason: 'DiscoveryFailed' },
-  ])
+  t.match(world.api.get(namespaces, undefined, 'default')?.status.conditions, [{ reason: 'DiscoveryFailed' }])
   t.same(waitsOf(world), ['the deletion of namespace default waits for the API example.com/v1'])
   world.api.kinds = [...catalog, widgets]
   await world.until(() => !world.api.get(namespaces, undefined, 'default'), 'the deletion')

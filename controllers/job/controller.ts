@@ -33,7 +33,7 @@ export const jobController: Controller = {
     addOwnerIndexes(setup.watch(podResource))
     setup.reconcileEach(jobs, {
       name: 'job',
-      when: ({ spec }) => spec?.managedBy === undefined || spec.managedBy === 'kubernetes.io/job-controller',
+      when: ({ spec }) => spec.managedBy === undefined || spec.managedBy === 'kubernetes.io/job-controller',
       reconcile,
     })
     setup.reconcileEach(podResource, {
@@ -62,7 +62,7 @@ async function reconcile(context: ControllerContext, job: Job): Promise<Reconcil
     owner: job,
     ownerResource: jobs,
     resource: podResource,
-    selector: labelSelectorFrom(job.spec?.selector),
+    selector: labelSelectorFrom(job.spec.selector),
     isCandidate: (pod) => !isFinished(job) || controllerOf(pod) !== undefined,
     adoptMetadata: (pod) => ({ finalizers: [...(pod.metadata.finalizers ?? []), trackingFinalizer] }),
   })
@@ -107,7 +107,7 @@ async function writeStatus(context: ConfirmedContext, job: Job, { status, event 
   const recorder = context.recorder(component)
   if (!isSameStatus(status, job.status))
     await context.client.resource(jobs, job.metadata.namespace).updateStatus({ ...job, status })
-  if (event?.reason === 'Completed' && (status.succeeded ?? 0) > (job.spec?.completions ?? Infinity)) {
+  if (event?.reason === 'Completed' && (status.succeeded ?? 0) > (job.spec.completions ?? Infinity)) {
     const message = 'Too many succeeded pods running after completion count reached'
     recorder.event(job, 'Warning', 'TooManySucceededPods', message)
   }

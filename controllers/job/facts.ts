@@ -50,7 +50,7 @@ export const uidOf = (pod: Pod) => pod.metadata.uid
 
 /** Whether the pod has a valid completion index. Always true for a NonIndexed Job. */
 export function hasValidIndex(job: Job, pod: Pod): boolean {
-  return !isIndexed(job) || (indexOf(pod) ?? Number.POSITIVE_INFINITY) < (job.spec?.completions ?? 0)
+  return !isIndexed(job) || (indexOf(pod) ?? Number.POSITIVE_INFINITY) < (job.spec.completions ?? 0)
 }
 
 export function factsOf({ job, pods }: ObservedJob): JobFacts {
@@ -59,16 +59,16 @@ export function factsOf({ job, pods }: ObservedJob): JobFacts {
   const active = pods.filter(isPodActive)
   const ending = pods.filter(isEnding)
   const recorded = new Set([
-    ...(status?.uncountedTerminatedPods?.succeeded ?? []),
-    ...(status?.uncountedTerminatedPods?.failed ?? []),
+    ...(status.uncountedTerminatedPods?.succeeded ?? []),
+    ...(status.uncountedTerminatedPods?.failed ?? []),
   ])
   const fresh = tracked.filter((pod) => !recorded.has(uidOf(pod)) && hasValidIndex(job, pod))
   const freshFailed = fresh.filter((pod) => !isSucceeded(pod) && isFailed(pod, job))
   const succeededIndexes = succeededOf(job, tracked)
   const succeeded = isIndexed(job)
     ? succeededIndexes.size
-    : (status?.succeeded ?? 0) +
-      (status?.uncountedTerminatedPods?.succeeded ?? []).length +
+    : (status.succeeded ?? 0) +
+      (status.uncountedTerminatedPods?.succeeded ?? []).length +
       fresh.filter(isSucceeded).length
   const failedIndexes = hasLimitPerIndex(job) ? lostIndexes(job, tracked) : undefined
   const taken = new Set([...active, ...(replacesOnlyFailed(job) ? ending : [])].map(indexOf))
@@ -80,8 +80,8 @@ export function factsOf({ job, pods }: ObservedJob): JobFacts {
     ending,
     succeeded,
     failed:
-      (status?.failed ?? 0) +
-      (status?.uncountedTerminatedPods?.failed ?? []).length +
+      (status.failed ?? 0) +
+      (status.uncountedTerminatedPods?.failed ?? []).length +
       freshFailed.filter((pod) => failureActionOf(job, pod).isCounted).length,
     succeededIndexes,
     failedIndexes,
@@ -90,8 +90,8 @@ export function factsOf({ job, pods }: ObservedJob): JobFacts {
 }
 
 function succeededOf(job: Job, tracked: readonly Pod[]): ReadonlySet<number> {
-  const completions = isIndexed(job) ? (job.spec?.completions ?? 0) : 0
-  const succeeded = new Set(parseIndexes(job.status?.completedIndexes, completions))
+  const completions = isIndexed(job) ? (job.spec.completions ?? 0) : 0
+  const succeeded = new Set(parseIndexes(job.status.completedIndexes, completions))
   for (const pod of tracked.filter(isSucceeded)) {
     const index = indexOf(pod)
     if (index !== undefined && index < completions) succeeded.add(index)

@@ -22,7 +22,7 @@ export interface FailureAction {
 const counted: FailureAction = { isCounted: true, isIndexLost: false }
 
 export function failureActionOf(job: Job, pod: Pod): FailureAction {
-  for (const [index, rule] of (job.spec?.podFailurePolicy?.rules ?? []).entries()) {
+  for (const [index, rule] of (job.spec.podFailurePolicy?.rules ?? []).entries()) {
     const match = matchRule(rule, pod)
     if (match === undefined) continue
     switch (rule.action) {
@@ -44,12 +44,12 @@ function matchRule({ onExitCodes, onPodConditions }: PodFailurePolicyRule, pod: 
   const { namespace, name } = pod.metadata
   const { status } = pod
   if (onExitCodes) {
-    const all = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])]
+    const all = [...(status.containerStatuses ?? []), ...(status.initContainerStatuses ?? [])]
     const found = all.find((container) => isMatchingExit(container, onExitCodes))
     const code = found?.state?.terminated?.exitCode
     return found && `Container ${found.name} for pod ${namespace}/${name} failed with exit code ${code}`
   }
-  const condition = status?.conditions?.find((each) =>
+  const condition = status.conditions?.find((each) =>
     onPodConditions?.some(
       (pattern) => pattern.type === each.type && (pattern.status ?? 'True') === each.status,
     ),

@@ -15,7 +15,7 @@ const countAnnotation = 'batch.kubernetes.io/job-index-failure-count'
 const ignoredAnnotation = 'batch.kubernetes.io/job-index-ignored-failure-count'
 
 export function hasLimitPerIndex({ spec }: Job): boolean {
-  return spec?.backoffLimitPerIndex !== undefined && spec.backoffLimitPerIndex !== null
+  return spec.backoffLimitPerIndex !== undefined && spec.backoffLimitPerIndex !== null
 }
 
 function annotated(pod: Pod, annotation: string): number {
@@ -42,13 +42,13 @@ export function failureAnnotations(job: Job, previous: Pod | undefined): Readonl
 
 /** The failed indexes: those in the status, plus those where a tracked pod has reached the limit. */
 export function lostIndexes(job: Job, tracked: readonly Pod[]): ReadonlySet<number> {
-  const completions = job.spec?.completions ?? 0
-  const lost = new Set(parseIndexes(job.status?.failedIndexes, completions))
+  const completions = job.spec.completions ?? 0
+  const lost = new Set(parseIndexes(job.status.failedIndexes, completions))
   for (const pod of tracked) {
     const index = indexOf(pod)
     if (index === undefined || index >= completions || !isFailed(pod, job)) continue
     const { isCounted, isIndexLost } = failureActionOf(job, pod)
-    const isPast = isCounted && annotated(pod, countAnnotation) >= (job.spec?.backoffLimitPerIndex ?? 0)
+    const isPast = isCounted && annotated(pod, countAnnotation) >= (job.spec.backoffLimitPerIndex ?? 0)
     if (isIndexLost || isPast) lost.add(index)
   }
   return lost
@@ -63,7 +63,7 @@ export function awaitingSuccessor(
   const last = new Map<number, Pod>()
   for (const pod of tracked) {
     const index = indexOf(pod)
-    if (index === undefined || index >= (job.spec?.completions ?? 0)) continue
+    if (index === undefined || index >= (job.spec.completions ?? 0)) continue
     if (!isFailed(pod, job) || isTaken(index)) continue
     const known = last.get(index)
     const isLater =

@@ -17,7 +17,7 @@ export function isTracked(pod: Pod): boolean {
 }
 
 export function isIndexed(job: Job): boolean {
-  return job.spec?.completionMode === 'Indexed'
+  return job.spec.completionMode === 'Indexed'
 }
 
 /** The pod's completion index, or undefined if it has none. */
@@ -28,17 +28,17 @@ export function indexOf(pod: Pod): number | undefined {
 
 /** Whether podReplacementPolicy is Failed, so that terminating pods are not replaced yet. */
 export function replacesOnlyFailed(job: Job): boolean {
-  return job.spec?.podReplacementPolicy === 'Failed' || job.spec?.podFailurePolicy !== undefined
+  return job.spec.podReplacementPolicy === 'Failed' || job.spec.podFailurePolicy !== undefined
 }
 
 /** Whether the pod has failed, or is being deleted and therefore counts as failed. */
 export function isFailed(pod: Pod, job: Job): boolean {
-  if (pod.status?.phase === 'Failed') return true
-  return !replacesOnlyFailed(job) && isPodTerminating(pod) && pod.status?.phase !== 'Succeeded'
+  if (pod.status.phase === 'Failed') return true
+  return !replacesOnlyFailed(job) && isPodTerminating(pod) && pod.status.phase !== 'Succeeded'
 }
 
 export function isSucceeded(pod: Pod): boolean {
-  return pod.status?.phase === 'Succeeded'
+  return pod.status.phase === 'Succeeded'
 }
 
 /** Being deleted, but not yet in a terminal phase. */
@@ -51,12 +51,12 @@ export function isEnding(pod: Pod): boolean {
  */
 export function finishedMs(pod: Pod): number {
   const { spec, status, metadata } = pod
-  const sidecars = (spec?.initContainers ?? [])
+  const sidecars = (spec.initContainers ?? [])
     .filter(({ restartPolicy }) => restartPolicy === 'Always')
     .map(({ name }) => name)
   const containers = [
-    ...(status?.containerStatuses ?? []),
-    ...(status?.initContainerStatuses ?? []).filter(({ name }) => sidecars.includes(name)),
+    ...(status.containerStatuses ?? []),
+    ...(status.initContainerStatuses ?? []).filter(({ name }) => sidecars.includes(name)),
   ]
   const ends = containers.map(({ state }) => parseTime(state?.terminated?.finishedAt))
   const known = ends.filter((ms) => ms !== undefined)
@@ -77,7 +77,7 @@ export function newJobPod(
   index: number | undefined,
   annotations: Readonly<Record<string, string>> = {},
 ): Unsaved<Pod> {
-  const pod = podFromTemplate(job.spec?.template, job, jobs)
+  const pod = podFromTemplate(job.spec.template, job, jobs)
   const name = job.metadata.name
   const tracked: Unsaved<Pod> = {
     ...pod,
@@ -109,7 +109,7 @@ function indexedName(name: string, index: number): string {
 
 /** The labels by which a Job's generated selector finds its pods. */
 export function jobLabels(job: Job): Record<string, string> {
-  if (job.spec?.manualSelector) return {}
+  if (job.spec.manualSelector) return {}
   const uid = job.metadata.uid
   const name = job.metadata.name
   return {

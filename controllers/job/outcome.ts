@@ -25,7 +25,7 @@ export function outcomeOf(observed: ObservedJob, facts: JobFacts): JobOutcome | 
 
 function announced({ status }: Job): JobOutcome | undefined {
   for (const target of ['SuccessCriteriaMet', 'FailureTarget'] as const) {
-    const found = findCondition(status?.conditions, target)
+    const found = findCondition(status.conditions, target)
     if (found?.status === 'True') return { target, reason: found.reason ?? '', message: found.message ?? '' }
   }
   return undefined
@@ -36,7 +36,7 @@ function failed(reason: string, message: string): JobOutcome {
 }
 
 function failureOf({ job, pods, nowMs }: ObservedJob, facts: JobFacts): JobOutcome | undefined {
-  for (const pod of job.spec?.podFailurePolicy ? pods : []) {
+  for (const pod of job.spec.podFailurePolicy ? pods : []) {
     const message = isFailed(pod, job) ? failureActionOf(job, pod).jobFailure : undefined
     if (message !== undefined) return failed('PodFailurePolicy', message)
   }
@@ -50,20 +50,20 @@ function failureOf({ job, pods, nowMs }: ObservedJob, facts: JobFacts): JobOutco
 
 /** With restartPolicy OnFailure, container restarts count too. */
 function isPastBackoffLimit(job: Job, { failed: failures, active }: JobFacts): boolean {
-  const limit = job.spec?.backoffLimit ?? 6
+  const limit = job.spec.backoffLimit
   if (failures > limit) return true
-  if (job.spec?.template.spec?.restartPolicy !== 'OnFailure') return false
+  if (job.spec.template.spec.restartPolicy !== 'OnFailure') return false
   const restarts = active
-    .flatMap(({ status }) => [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])])
+    .flatMap(({ status }) => [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])])
     .reduce((total, { restartCount }) => total + restartCount, 0)
   return limit === 0 ? restarts > 0 : restarts >= limit
 }
 
 /** When `activeDeadlineSeconds` expires; undefined if it is unset or the Job is not running. */
 export function deadlineOf({ spec, status }: Job): number | undefined {
-  const seconds = spec?.activeDeadlineSeconds
-  const startMs = parseTime(status?.startTime)
-  if (seconds === undefined || seconds === null || startMs === undefined || spec?.suspend) return undefined
+  const seconds = spec.activeDeadlineSeconds
+  const startMs = parseTime(status.startTime)
+  if (seconds === undefined || seconds === null || startMs === undefined || spec.suspend) return undefined
   return startMs + seconds * 1000
 }
 
@@ -72,7 +72,7 @@ function indexFailureOf(
   { failedIndexes, succeededIndexes }: JobFacts,
 ): JobOutcome | undefined {
   if (!failedIndexes) return undefined
-  const { maxFailedIndexes, completions = 0 } = spec ?? {}
+  const { maxFailedIndexes, completions = 0 } = spec
   if (maxFailedIndexes !== undefined && maxFailedIndexes !== null && failedIndexes.size > maxFailedIndexes) {
     const message = 'Job has exceeded the specified maximal number of failed indexes'
     return failed('MaxFailedIndexesExceeded', message)
@@ -91,5 +91,5 @@ function successOf(job: Job, facts: JobFacts): JobOutcome | undefined {
 
 /** A Job without `completions` is a work queue, which needs one success. */
 export function hasEnoughSuccesses({ spec }: Job, { succeeded }: JobFacts): boolean {
-  return succeeded >= (spec?.completions ?? 1)
+  return succeeded >= (spec.completions ?? 1)
 }

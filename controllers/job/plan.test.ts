@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import t from 'tap'
 import { jobs } from '../../lib/api/batch/job.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
-import type { Job, Pod } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { Job, Pod, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { JobSpec } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -11,8 +11,8 @@ import { epochMs, podOf } from '../testing/objects.ts'
 import { newJobPod, trackingFinalizer } from './job-pods.ts'
 import { isFinished, planJob } from './plan.ts'
 
-function jobOf(spec: Partial<JobSpec>, status?: Job['status']): Job {
-  return {
+function jobOf(spec: Partial<JobSpec>, status: Job['status'] = {}): Job {
+  return persisted<Unsaved<Job>>({
     apiVersion: 'batch/v1',
     kind: 'Job',
     metadata: persistedMeta({ name: 'j', namespace: 'default', uid: 'uid-j' }),
@@ -24,7 +24,7 @@ function jobOf(spec: Partial<JobSpec>, status?: Job['status']): Job {
       ...spec,
     },
     status,
-  }
+  })
 }
 
 const podAt = (name: string, phase: string, more: Partial<Parameters<typeof podOf>[0]> = {}) =>
@@ -278,10 +278,9 @@ function runModel(options: { job: Job; outcomes: readonly boolean[]; stale: read
     }
     most = Math.max(
       most,
-      pods.filter(({ status, metadata }) => status?.phase === 'Running' && !metadata.deletionTimestamp)
-        .length,
+      pods.filter(({ status, metadata }) => status.phase === 'Running' && !metadata.deletionTimestamp).length,
     )
-    const running = pods.find(({ status }) => status?.phase === 'Running')
+    const running = pods.find(({ status }) => status.phase === 'Running')
     if (running) {
       const isGood = options.outcomes[created % options.outcomes.length] ?? true
       counted[isGood ? 'succeeded' : 'failed'] += 1
@@ -310,12 +309,12 @@ t.test('however pods end, a Job finishes, never exceeds its parallelism, and cou
         const isPerIndex = plain.completionMode === 'Indexed' && backoffLimitPerIndex !== undefined
         const spec = isPerIndex ? { ...plain, backoffLimit: 1000, backoffLimitPerIndex } : plain
         const { job, counted, most } = runModel({ job: jobOf(spec), outcomes, stale })
-        const { succeeded = 0, failed = 0 } = job.status ?? {}
+        const { succeeded = 0, failed = 0 } = job.status
         if (!isFinished(job)) throw new Error(`not finished: ${JSON.stringify(job.status)}`)
         if (most > spec.parallelism) throw new Error(`${most} ran at once`)
-        const isComplete = isConditionTrue(job.status?.conditions, 'Complete')
+        const isComplete = isConditionTrue(job.status.conditions, 'Complete')
         if (isComplete && succeeded < spec.completions) throw new Error(`complete with ${succeeded}`)
-        if (isPerIndex && isComplete !== (job.status?.failedIndexes === '')) throw new Error('lost indexes')
+        if (isPerIndex && isComplete !== (job.status.failedIndexes === '')) throw new Error('lost indexes')
         if (!isPerIndex && !isComplete && failed <= spec.backoffLimit)
           throw new Error(`failed with ${failed}`)
         if (succeeded > counted.succeeded)

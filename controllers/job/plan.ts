@@ -64,14 +64,14 @@ const backoffMaxMs = 600_000
 const failuresMax = 7
 
 export function isFinished(job: Job): boolean {
-  const { conditions } = job.status ?? {}
+  const { conditions } = job.status
   return isConditionTrue(conditions, 'Complete') || isConditionTrue(conditions, 'Failed')
 }
 
 export function planJob(observed: ObservedJob): JobPlan {
   const { job, pods } = observed
   if (isFinished(job)) {
-    return { status: job.status ?? {}, release: pods.filter(isTracked), discard: [], end: [], create: [] }
+    return { status: job.status, release: pods.filter(isTracked), discard: [], end: [], create: [] }
   }
   const facts = factsOf(observed)
   const outcome = outcomeOf(observed, facts)
@@ -89,7 +89,7 @@ interface Counted {
 /** Performs steps 2 and 4, and computes the status counters. */
 function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome | undefined): Counted {
   const { job, nowMs } = observed
-  const status = job.status ?? {}
+  const status = job.status
   const trackedUids = new Set(facts.tracked.map(uidOf))
   const split = (uids: readonly string[] = []) => {
     const on = uids.filter((uid) => trackedUids.has(uid))
@@ -128,7 +128,7 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome |
         ...(uncounted.succeeded.length > 0 ? { succeeded: uncounted.succeeded } : {}),
         ...(uncounted.failed.length > 0 ? { failed: uncounted.failed } : {}),
       },
-      startTime: status.startTime ?? (job.spec?.suspend ? undefined : formatTime(nowMs)),
+      startTime: status.startTime ?? (job.spec.suspend ? undefined : formatTime(nowMs)),
     },
     release: facts.tracked.filter((pod) => released.has(uidOf(pod))),
     isSettled: released.size === 0 && due.length === taken.length,
@@ -205,8 +205,8 @@ function manage(observed: ObservedJob, facts: JobFacts, counted: Counted): JobPl
   const { job, mayAct, nowMs } = observed
   const base = { release: counted.release, discard: [], end: [], create: [] }
   if (!mayAct) return { ...base, status: counted.status }
-  const wasSuspended = isConditionTrue(job.status?.conditions, 'Suspended')
-  if (job.spec?.suspend) {
+  const wasSuspended = isConditionTrue(job.status.conditions, 'Suspended')
+  if (job.spec.suspend) {
     // Without its active pods, this Job is complete rather than suspended.
     if (hasEnoughSuccesses(job, facts)) return { ...base, status: counted.status, discard: facts.active }
     const condition = { type: 'Suspended', status: 'True', reason: 'JobSuspended', message: 'Job suspended' }
@@ -271,8 +271,8 @@ function resize(observed: ObservedJob, facts: JobFacts, plan: JobPlan): JobPlan 
 }
 
 function wantedActive({ spec }: Job, { succeeded, active }: JobFacts): number {
-  const parallelism = spec?.parallelism ?? 1
-  const completions = spec?.completions ?? undefined
+  const parallelism = spec.parallelism
+  const completions = spec.completions ?? undefined
   if (completions !== undefined) return Math.max(Math.min(completions - succeeded, parallelism), 0)
   return succeeded > 0 ? active.length : parallelism
 }
@@ -298,7 +298,7 @@ function surplusPods({ job, nowMs }: ObservedJob, { active }: JobFacts, wanted: 
 
 function missingIndexes(job: Job, facts: JobFacts, count: number): readonly number[] {
   const { active, ending, succeededIndexes, failedIndexes } = facts
-  const completions = job.spec?.completions ?? 0
+  const completions = job.spec.completions ?? 0
   const taken = new Set([...active, ...(replacesOnlyFailed(job) ? ending : [])].map(indexOf))
   const missing: number[] = []
   for (let index = 0; index < completions && missing.length < count; index += 1) {

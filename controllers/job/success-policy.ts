@@ -7,11 +7,11 @@ import { parseIndexes } from './indexes.ts'
 
 /** Returns a message that identifies the satisfied rule, if any. */
 export function metCriterion({ spec }: Job, succeeded: ReadonlySet<number>): string | undefined {
-  const rules = succeeded.size === 0 ? [] : (spec?.successPolicy?.rules ?? [])
+  const rules = succeeded.size === 0 ? [] : (spec.successPolicy?.rules ?? [])
   const index = rules.findIndex(({ succeededIndexes, succeededCount }) => {
     if (succeededIndexes === undefined)
       return succeededCount !== undefined && succeeded.size >= succeededCount
-    const wanted = parseIndexes(succeededIndexes, spec?.completions ?? 0)
+    const wanted = parseIndexes(succeededIndexes, spec.completions ?? 0)
     const found = [...wanted].filter((each) => succeeded.has(each)).length
     if (wanted.size === 0) return false
     return found === wanted.size || (succeededCount !== undefined && found >= succeededCount)

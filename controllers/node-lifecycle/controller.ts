@@ -106,7 +106,7 @@ function noteHeartbeat(context: ControllerContext, { health }: Monitor, node: No
 async function markUnresponsive(context: ControllerContext, node: Node): Promise<void> {
   const { name } = node.metadata
   const conditions = unknownConditions(node, context.now())
-  const isMarked = conditions === node.status?.conditions
+  const isMarked = conditions === node.status.conditions
   const readyPods = context.read(podResource).byIndex(nodeNameIndex, name, isPodReady)
   const confirmed = isMarked && readyPods.length === 0 ? undefined : context.confirm()
   if (!confirmed) return
@@ -126,7 +126,7 @@ async function markUnresponsive(context: ControllerContext, node: Node): Promise
 /** The kubelet cannot report its pods as not ready, so this does it to remove them from Services. */
 async function markNotReady(context: ConfirmedContext, pod: Pod): Promise<void> {
   const ready = { ...podCondition(pod, 'Ready'), type: 'Ready', status: 'False' }
-  const conditions = setCondition(pod.status?.conditions, ready, context.now())
+  const conditions = setCondition(pod.status.conditions, ready, context.now())
   const resource = context.client.resource(podResource, pod.metadata.namespace)
   if (await unlessChanged(resource.updateStatus({ ...pod, status: { ...pod.status, conditions } })))
     context.recorder(component).event(pod, 'Warning', 'NodeNotReady', 'Node is not ready')
@@ -164,7 +164,7 @@ async function syncTaints(
   const labels = staleBetaLabels(node)
   const withTaint = (noExecute: string | undefined): Node | undefined => {
     const taints = nextTaints(node, { noExecute, now: context.now() })
-    if (labels.length === 0 && deepEqual(taints, node.spec?.taints ?? [])) return undefined
+    if (labels.length === 0 && deepEqual(taints, node.spec.taints ?? [])) return undefined
     const metadata = { ...node.metadata, labels: { ...node.metadata.labels, ...Object.fromEntries(labels) } }
     return { ...node, metadata, spec: { ...node.spec, taints } }
   }

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { namespacedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { epochMs, nodeOf } from '../testing/objects.ts'
 import {
   desiredNoExecute,
@@ -14,7 +15,12 @@ import {
 } from './plan.ts'
 
 const now = '2026-01-01T00:01:00Z'
-const lease = (renewTime: string) => ({ apiVersion: 'v1', kind: 'Lease', metadata: {}, spec: { renewTime } })
+const lease = (renewTime: string) => ({
+  apiVersion: 'v1',
+  kind: 'Lease',
+  metadata: namespacedMeta({}),
+  spec: { renewTime },
+})
 
 t.test('only a changed Lease counts as a heartbeat', (t) => {
   const node = nodeOf('n1')

@@ -10,8 +10,8 @@
  */
 import { findCondition } from '../../lib/api/meta/conditions.ts'
 import { isSameTaint } from '../../lib/api/core/taints.ts'
-import type { Node } from '../../lib/api/persisted.ts'
-import type { Lease, NodeCondition, Taint } from '../../lib/api/types.ts'
+import type { Lease, Node } from '../../lib/api/persisted.ts'
+import type { NodeCondition, Taint } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { isNodeReady } from '../framework/node-state.ts'
@@ -38,13 +38,13 @@ export function nextHealth(
   observed: { readonly node: Node; readonly lease: Lease | undefined; readonly monotonicMs: number },
 ): NodeHealth {
   const heartbeat = readyCondition(observed.node)?.lastHeartbeatTime
-  const renewal = observed.lease?.spec?.renewTime ?? previous?.renewal
+  const renewal = observed.lease?.spec.renewTime ?? previous?.renewal
   const isAlive = !previous || heartbeat !== previous.heartbeat || renewal !== previous.renewal
   return { seenMs: isAlive ? observed.monotonicMs : previous.seenMs, heartbeat, renewal }
 }
 
 function readyCondition(node: Node): NodeCondition | undefined {
-  return findCondition(node.status?.conditions, 'Ready')
+  return findCondition(node.status.conditions, 'Ready')
 }
 
 /** Whether the node's grace period has expired. */
@@ -67,7 +67,7 @@ const silentTypes = ['Ready', 'MemoryPressure', 'DiskPressure', 'PIDPressure']
 
 /** Sets the node's conditions to Unknown. Returns the same list if they already are. */
 export function unknownConditions(node: Node, now: string): readonly NodeCondition[] {
-  let conditions = node.status?.conditions ?? []
+  let conditions = node.status.conditions ?? []
   for (const type of silentTypes) {
     const known = findCondition(conditions, type)
     if (known?.status === 'Unknown') continue
@@ -98,10 +98,10 @@ const ownedKeys = new Set([...conditionTaints.map(([, , key]) => key), unschedul
 function noScheduleTaints(node: Node): readonly Taint[] {
   const taints: Taint[] = []
   for (const [type, status, key] of conditionTaints) {
-    if (findCondition(node.status?.conditions, type)?.status === status)
+    if (findCondition(node.status.conditions, type)?.status === status)
       taints.push({ key, effect: 'NoSchedule' })
   }
-  if (node.spec?.unschedulable) taints.push({ key: unschedulableTaint, effect: 'NoSchedule' })
+  if (node.spec.unschedulable) taints.push({ key: unschedulableTaint, effect: 'NoSchedule' })
   return taints
 }
 
@@ -123,7 +123,7 @@ export function nextTaints(
   node: Node,
   wanted: { readonly noExecute: string | undefined; readonly now: string },
 ): readonly Taint[] {
-  const current = node.spec?.taints ?? []
+  const current = node.spec.taints ?? []
   const ours: readonly Taint[] = [
     ...noScheduleTaints(node),
     ...(wanted.noExecute ? [{ key: wanted.noExecute, effect: 'NoExecute' }] : []),
@@ -141,7 +141,7 @@ function isOurs(taint: Taint): boolean {
 
 /** The managed NoExecute taint that the node currently has. */
 export function currentNoExecute(node: Node): string | undefined {
-  return node.spec?.taints?.find((taint) => taint.effect === 'NoExecute' && isOurs(taint))?.key
+  return node.spec.taints?.find((taint) => taint.effect === 'NoExecute' && isOurs(taint))?.key
 }
 
 export type ZoneState = 'Normal' | 'PartialDisruption' | 'FullDisruption'

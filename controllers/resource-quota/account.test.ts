@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
-import type { ResourceQuota } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { ResourceQuota, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 import { type CountedObject, QuotaAccount } from './account.ts'
@@ -16,7 +16,13 @@ function quotaWith(used: string | undefined): ResourceQuota {
   const metadata = persistedMeta({ name: 'q', namespace: 'default' })
   const hard = { pods: '10' }
   const status = used === undefined ? {} : { hard, used: { pods: used } }
-  return { apiVersion: 'v1', kind: 'ResourceQuota', metadata, spec: { hard }, status }
+  return persisted<Unsaved<ResourceQuota>>({
+    apiVersion: 'v1',
+    kind: 'ResourceQuota',
+    metadata,
+    spec: { hard },
+    status,
+  })
 }
 
 const open = { nowMs: epochMs, isSettled: false }

@@ -98,13 +98,13 @@ export class QuotaAccount {
     const used: Record<string, string> = {}
     let isOpen = false
     for (const [name, measured] of usedBy(quota, objects, nowMs)) {
-      const charged = tryParseQuantity(quota.status?.used?.[name]) ?? measured
+      const charged = tryParseQuantity(quota.status.used?.[name]) ?? measured
       const lowered = subtractQuantities(charged, credit.get(name) ?? zeroQuantity)
       const amount = isSettled ? measured : maxQuantity(measured, lowered)
       isOpen ||= compareQuantities(amount, measured) > 0
       used[name] = formatQuantity(amount)
     }
-    return { status: { hard: quota.spec?.hard ?? {}, used }, credit, isOpen }
+    return { status: { hard: quota.spec.hard ?? {}, used }, credit, isOpen }
   }
 
   /** Called when a planned status has been written, or may have been. */

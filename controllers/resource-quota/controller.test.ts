@@ -23,7 +23,7 @@ t.test('the status tracks creations and deletions, and an unused charge is refun
   add('a')
   add('b')
   api.set(resourceQuotas, quota)
-  const used = () => api.get(resourceQuotas, 'default', 'q')?.status?.used ?? {}
+  const used = () => api.get(resourceQuotas, 'default', 'q')?.status.used ?? {}
   await world.until(() => used()['pods'] === '2', 'the first count')
   t.same(used(), { pods: '2', configmaps: '0' })
   api.remove(pods, 'default', 'a')

@@ -75,7 +75,7 @@ export const resourceQuotaController: Controller = {
     setup.watch(resourceQuotas).onChange({
       // Recount after the quiet period. If a write that admission has charged fails, no event follows.
       update: (_, quota) => queue.addAfter(keyOf(quota), quietMs + 1000),
-      delete: ({ metadata: { namespace = '', name } }) => {
+      delete: ({ metadata: { namespace, name } }) => {
         state.records.get(namespace)?.delete(name)
         if (state.records.get(namespace)?.size === 0) state.records.delete(namespace)
       },
@@ -88,7 +88,7 @@ async function reconcile(
   state: State,
   quota: ResourceQuota,
 ): Promise<ReconcileResult | void> {
-  const { namespace = '', name, uid, resourceVersion } = quota.metadata
+  const { namespace, name, uid, resourceVersion } = quota.metadata
   const watched = await watch(context, state, quotaSubjects(quota))
   if (watched.some(({ cache }) => !cache.hasSynced())) return { requeueAfterMs: cachePollMs }
   const objects = watched.flatMap(({ subject, resource }): readonly CountedObject[] =>

@@ -23,11 +23,11 @@ const deletionGraceMs = 10_000
 /** Whether a Service has an IP in `range` that no remaining range covers. Pure. */
 function isNeeded(range: ServiceCIDR, ranges: readonly ServiceCIDR[], all: readonly Service[]): boolean {
   const blocksOf = ({ spec }: ServiceCIDR) =>
-    (spec?.cidrs ?? []).map((cidr) => parseIpBlock(cidr)).filter(isDefined)
+    (spec.cidrs ?? []).map((cidr) => parseIpBlock(cidr)).filter(isDefined)
   const own = blocksOf(range)
   const remaining = ranges.filter(({ metadata }) => !metadata.deletionTimestamp).flatMap(blocksOf)
   return all
-    .flatMap(({ spec }) => spec?.clusterIPs ?? [])
+    .flatMap(({ spec }) => spec.clusterIPs ?? [])
     .map((text) => parseIpAddress(text))
     .filter(isDefined)
     .some(

@@ -21,13 +21,13 @@ export function publishAddresses(setup: ControllerSetup): void {
 }
 
 function addressesOf({ spec }: Service): readonly string[] {
-  return (spec?.clusterIPs ?? []).filter((text) => parseIpAddress(text) !== undefined)
+  return (spec.clusterIPs ?? []).filter((text) => parseIpAddress(text) !== undefined)
 }
 
 async function reconcile(context: ControllerContext, name: string): Promise<void> {
   const [service] = context.read(services).only(existence).byIndex(addressIndex, name)
   const existing = context.read(ipAddresses).get(undefined, name)
-  const parent = existing?.spec?.parentRef
+  const parent = existing?.spec.parentRef
   const isCurrent = service && parent && keyOf(service) === objectKey(parent.namespace, parent.name)
   const isDue = existing ? !isCurrent && isOfService(existing) : service !== undefined
   const confirmed = isDue ? context.confirm() : undefined

@@ -2,8 +2,8 @@ import t from 'tap'
 import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
 import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
 import { pods } from '../../lib/api/core/pod.ts'
-import type { StatefulSet } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { PersistentVolumeClaim, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
+import { namespacedMeta, persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { StatefulSetPersistentVolumeClaimRetentionPolicy } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { podOf } from '../testing/objects.ts'
@@ -14,7 +14,7 @@ const policyOf = (whenDeleted: string, whenScaled: string) => ({ whenDeleted, wh
 
 function setOf(policy: StatefulSetPersistentVolumeClaimRetentionPolicy, replicas = 2): StatefulSet {
   const labels = { app: 'db' }
-  return {
+  return persisted<Unsaved<StatefulSet>>({
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
     metadata: persistedMeta({ name: 'db', namespace: 'default' }),
@@ -33,14 +33,21 @@ function setOf(policy: StatefulSetPersistentVolumeClaimRetentionPolicy, replicas
         },
       ],
     },
-  }
+  })
 }
 
 t.test('a PVC is owned by nothing, by its StatefulSet, or by a pod that is being scaled down', (t) => {
   const ownersOf = (policy: StatefulSetPersistentVolumeClaimRetentionPolicy, ordinal: number) => {
-    const set = { ...setOf(policy), metadata: persistedMeta({ name: 'db', uid: 'uid-set' }) }
+    const set = { ...setOf(policy), metadata: namespacedMeta({ name: 'db', uid: 'uid-set' }) }
     const [claim] = claimsFor(set, ordinal)
-    return claim && claimOwners(set, podOf({ name: `db-${ordinal}` }), claim).map(({ kind }) => kind)
+    return (
+      claim &&
+      claimOwners(
+        set,
+        podOf({ name: `db-${ordinal}` }),
+        persisted<Unsaved<PersistentVolumeClaim>>(claim),
+      ).map(({ kind }) => kind)
+    )
   }
   t.same(ownersOf(policyOf('Retain', 'Retain'), 5), [])
   t.same(ownersOf(policyOf('Delete', 'Retain'), 5), ['StatefulSet'])

@@ -12,8 +12,8 @@ import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-cla
 import { pods } from '../../lib/api/core/pod.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
-import type { Named, Persisted, Pod, StatefulSet } from '../../lib/api/persisted.ts'
-import type { OwnerReference, PersistentVolumeClaim } from '../../lib/api/types.ts'
+import type { Named, PersistentVolumeClaim, Pod, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
+import type { OwnerReference } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ConfirmedContext, ControllerContext, ControllerSetup } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
@@ -21,7 +21,7 @@ import type { CacheView } from '../framework/reads.ts'
 import { reported } from './events.ts'
 import { claimName, firstOrdinal, ordinalOf, podName, wantedReplicas } from './identity.ts'
 
-type StoredClaim = Persisted<PersistentVolumeClaim>
+type StoredClaim = PersistentVolumeClaim
 type Claims = CacheView<StoredClaim>
 
 const ownerIndex = 'owner-uid'
@@ -36,9 +36,12 @@ export function watchClaims(setup: ControllerSetup): void {
 }
 
 /** Builds the PVCs for an ordinal. */
-export function claimsFor(set: StatefulSet, ordinal: number): readonly Named<PersistentVolumeClaim>[] {
-  const isDeletedWithSet = set.spec?.persistentVolumeClaimRetentionPolicy?.whenDeleted === 'Delete'
-  return (set.spec?.volumeClaimTemplates ?? []).map((template) => ({
+export function claimsFor(
+  set: StatefulSet,
+  ordinal: number,
+): readonly Named<Unsaved<PersistentVolumeClaim>>[] {
+  const isDeletedWithSet = set.spec.persistentVolumeClaimRetentionPolicy?.whenDeleted === 'Delete'
+  return (set.spec.volumeClaimTemplates ?? []).map((template) => ({
     ...template,
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
@@ -46,7 +49,7 @@ export function claimsFor(set: StatefulSet, ordinal: number): readonly Named<Per
       ...template.metadata,
       name: claimName(template, set, ordinal),
       namespace: set.metadata.namespace,
-      labels: { ...template.metadata.labels, ...set.spec?.selector.matchLabels },
+      labels: { ...template.metadata.labels, ...set.spec.selector.matchLabels },
       ...(isDeletedWithSet ? { ownerReferences: [ownerReferenceFor(set, statefulSets)] } : {}),
     },
   }))
@@ -62,7 +65,7 @@ export function claimOwners(
     ({ uid }) => uid !== set.metadata.uid && uid !== pod.metadata.uid,
   )
   if (others.some(({ controller }) => controller === true)) return others
-  const { whenDeleted, whenScaled } = set.spec?.persistentVolumeClaimRetentionPolicy ?? {}
+  const { whenDeleted, whenScaled } = set.spec.persistentVolumeClaimRetentionPolicy ?? {}
   if (whenScaled === 'Delete' && isScaledDown(set, pod)) return [...others, ownerReferenceFor(pod, pods)]
   return whenDeleted === 'Delete' ? [...others, ownerReferenceFor(set, statefulSets)] : others
 }
@@ -90,7 +93,7 @@ export function planClaimOwners(
 ): readonly OwnerChange[] {
   const wanted = new Map<StoredClaim, { readonly owners: readonly OwnerReference[]; readonly pod?: Pod }>()
   const { uid, deletionTimestamp } = set.metadata
-  if (set.spec?.persistentVolumeClaimRetentionPolicy?.whenDeleted !== 'Delete')
+  if (set.spec.persistentVolumeClaimRetentionPolicy?.whenDeleted !== 'Delete')
     for (const claim of claims.byIndex(ownerIndex, uid))
       wanted.set(claim, { owners: ownersOf(claim).filter((owner) => owner.uid !== uid) })
   for (const pod of owned)
@@ -128,23 +131,23 @@ function ownersOf({ metadata }: PersistentVolumeClaim): readonly OwnerReference[
 }
 
 function isRunning(set: StatefulSet, pod: Pod): boolean {
-  return pod.status?.phase !== 'Pending' && !isScaledDown(set, pod)
+  return pod.status.phase !== 'Pending' && !isScaledDown(set, pod)
 }
 
 /** The PVCs of a pod that exist and are not being deleted. */
 function claimsOf(claims: Claims, set: StatefulSet, pod: Pod): readonly StoredClaim[] {
-  return (set.spec?.volumeClaimTemplates ?? [])
+  return (set.spec.volumeClaimTemplates ?? [])
     .map((template) => claims.get(set.metadata.namespace, claimName(template, set, ordinalOf(set, pod) ?? 0)))
     .filter(isDefined)
     .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
 }
 
 export function hasAllClaims(claims: Claims, set: StatefulSet, pod: Pod): boolean {
-  return claimsOf(claims, set, pod).length === (set.spec?.volumeClaimTemplates ?? []).length
+  return claimsOf(claims, set, pod).length === (set.spec.volumeClaimTemplates ?? []).length
 }
 
 export function reportConflicts(context: ControllerContext, set: StatefulSet, owned: readonly Pod[]): void {
-  if (!Object.values(set.spec?.persistentVolumeClaimRetentionPolicy ?? {}).includes('Delete')) return
+  if (!Object.values(set.spec.persistentVolumeClaimRetentionPolicy ?? {}).includes('Delete')) return
   for (const pod of owned.filter((each) => !isRunning(set, each))) {
     for (const claim of claimsOf(context.read(persistentVolumeClaims), set, pod)) {
       if ([undefined, set.metadata.uid, pod.metadata.uid].includes(controllerOf(claim)?.uid)) continue

@@ -55,12 +55,12 @@ async function reconcile(context: ControllerContext, set: StatefulSet): Promise<
     owner: set,
     ownerResource: statefulSets,
     resource: podResource,
-    selector: labelSelectorFrom(set.spec?.selector),
+    selector: labelSelectorFrom(set.spec.selector),
     isCandidate: (pod) => ordinalOf(set, pod) !== undefined,
   })
   if (!pods) return
-  const update = { name: history.latest.metadata.name, template: set.spec?.template }
-  const before = history.known.find(({ metadata }) => metadata.name === set.status?.currentRevision)
+  const update = { name: history.latest.metadata.name, template: set.spec.template }
+  const before = history.known.find(({ metadata }) => metadata.name === set.status.currentRevision)
   const current = before ? { name: before.metadata.name, template: templateOf(before) } : update
   const plan = planStatefulSet({ set, pods, current, update, nowMs: context.nowMs() })
   const claims = context.read(persistentVolumeClaims)
@@ -86,7 +86,7 @@ async function reconcile(context: ControllerContext, set: StatefulSet): Promise<
     await deleteRevisions(confirmed, surplus)
   }
   const { readyReplicas: ready, availableReplicas: available } = plan.status
-  return { requeueAfterMs: untilAvailableMs(set.spec?.minReadySeconds, { ready, available }) }
+  return { requeueAfterMs: untilAvailableMs(set.spec.minReadySeconds, { ready, available }) }
 }
 
 function revisionNamesInUse(context: ControllerContext, set: StatefulSet): readonly (string | undefined)[] {
@@ -96,7 +96,7 @@ function revisionNamesInUse(context: ControllerContext, set: StatefulSet): reado
 
 function needsRepair(claims: CacheView<PersistentVolumeClaim>, set: StatefulSet, pod: Pod): boolean {
   const ordinal = ordinalOf(set, pod) ?? 0
-  const lacksClaim = pod.status?.phase === 'Pending' && !hasAllClaims(claims, set, pod)
+  const lacksClaim = pod.status.phase === 'Pending' && !hasAllClaims(claims, set, pod)
   return lacksClaim || relabelled(set, ordinal, pod) !== undefined
 }
 
@@ -128,7 +128,7 @@ async function execute(context: ConfirmedContext, set: StatefulSet, plan: Statef
       toDelete.delete(ordinal)
       await remove(outgoing)
     } else if (kept) {
-      if (kept.status?.phase === 'Pending') await ensureClaims(context, set, ordinal)
+      if (kept.status.phase === 'Pending') await ensureClaims(context, set, ordinal)
       const next = relabelled(set, ordinal, kept)
       if (next) await reported(context, { set, verb: 'Update', pod }, () => resource.update(next))
     }

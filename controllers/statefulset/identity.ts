@@ -14,11 +14,11 @@ const podIndexLabel = 'apps.kubernetes.io/pod-index'
 
 /** The first ordinal. */
 export function firstOrdinal(set: StatefulSet): number {
-  return set.spec?.ordinals?.start ?? 0
+  return set.spec.ordinals?.start ?? 0
 }
 
 export function wantedReplicas(set: StatefulSet): number {
-  return set.spec?.replicas ?? 1
+  return set.spec.replicas
 }
 
 export function podName(set: StatefulSet, ordinal: number): string {
@@ -76,7 +76,7 @@ export function relabelled(set: StatefulSet, ordinal: number, pod: Pod): Pod | u
 }
 
 function withIdentity(set: StatefulSet, ordinal: number, spec: PodSpec): PodSpec {
-  const templates = set.spec?.volumeClaimTemplates ?? []
+  const templates = set.spec.volumeClaimTemplates ?? []
   const claimed: readonly Volume[] = templates.map((template) => ({
     name: template.metadata.name ?? '',
     persistentVolumeClaim: { claimName: claimName(template, set, ordinal), readOnly: false },
@@ -86,7 +86,7 @@ function withIdentity(set: StatefulSet, ordinal: number, spec: PodSpec): PodSpec
   return {
     ...spec,
     hostname: podName(set, ordinal),
-    ...(set.spec?.serviceName ? { subdomain: set.spec.serviceName } : {}),
+    ...(set.spec.serviceName ? { subdomain: set.spec.serviceName } : {}),
     ...(volumes.length > 0 ? { volumes } : {}),
   }
 }

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
-import type { Pod, StatefulSet } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { Pod, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { StatefulSetSpec } from '../../lib/api/types.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
@@ -16,17 +16,12 @@ const revision = (name: string): Revision => ({
 })
 
 function setOf(spec: Partial<StatefulSetSpec> = {}): StatefulSet {
-  return {
+  return persisted<Unsaved<StatefulSet>>({
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
     metadata: persistedMeta({ name: 'db', namespace: 'default', uid: 'uid-db', generation: 1 }),
     spec: { selector: { matchLabels: { app: 'db' } }, template: {}, serviceName: 'db', replicas: 3, ...spec },
-  }
-}
-
-function specOf({ spec }: StatefulSet): StatefulSetSpec {
-  if (!spec) throw new Error('a set has a spec')
-  return spec
+  })
 }
 
 /** Models pods that take one step to start and one step to terminate. */
@@ -65,11 +60,13 @@ class Model {
       if (this.pods.some(({ metadata }) => metadata.name === pod.metadata.name))
         throw new Error(`${pod.metadata.name} twice`)
       const { status } = podOf({ name: 'x', phase: 'Pending' })
-      this.pods.push({
-        ...pod,
-        metadata: persistedMeta({ ...pod.metadata, uid: `uid-${this.made.length}` }),
-        status,
-      })
+      this.pods.push(
+        persisted<Unsaved<Pod>>({
+          ...pod,
+          metadata: { ...pod.metadata, uid: `uid-${this.made.length}` },
+          status,
+        }),
+      )
     }
     const isChanged = JSON.stringify(plan.status) !== JSON.stringify(set.status)
     this.set = { ...set, status: plan.status }
@@ -93,7 +90,7 @@ class Model {
     return this.pods.filter(
       ({ metadata, status }) =>
         metadata.deletionTimestamp === undefined &&
-        status?.phase === 'Running' &&
+        status.phase === 'Running' &&
         status.conditions?.[0]?.status === 'True',
     ).length
   }
@@ -150,7 +147,7 @@ t.test('pods are created in order, each with its name, hostname, labels and PVCs
 t.test('a scale-down removes the highest first, one at a time, and Parallel all at once', (t) => {
   const ordered = new Model(setOf({ replicas: 4 }))
   ordered.settle()
-  ordered.set = { ...ordered.set, spec: { ...specOf(ordered.set), replicas: 1 } }
+  ordered.set = { ...ordered.set, spec: { ...ordered.set.spec, replicas: 1 } }
   ordered.step()
   t.same(ordered.gone, ['db-3'])
   ordered.settle()
@@ -202,7 +199,7 @@ t.test(
             for (let step = 0; step < steps; step += 1) model.step()
           }
           model.settle()
-          const replicas = model.set.spec?.replicas ?? 0
+          const replicas = model.set.spec.replicas
           const before = model.available()
           if (before !== replicas) throw new Error(`${before} of ${replicas} available`)
           model.update = revision('last')

@@ -64,7 +64,7 @@ function planStep(view: View): Step {
   if (replicas.mustWait) return replicas.step
   const condemned = planCondemned(view)
   const joined = join(replicas.step, condemned.step)
-  if (condemned.mustWait || view.observed.set.spec?.updateStrategy?.type === 'OnDelete') return joined
+  if (condemned.mustWait || view.observed.set.spec.updateStrategy.type === 'OnDelete') return joined
   return join(joined, planUpdate(view))
 }
 
@@ -73,7 +73,7 @@ function planRepair({ observed, wanted, byOrdinal, isOrdered }: View): readonly 
   for (const ordinal of wanted) {
     const pod = byOrdinal.get(ordinal)
     const isBlocking = isOrdered && !(pod && isHealthy(observed, pod))
-    if (pod && isPodActive(pod) && (!isBlocking || pod.status?.phase === 'Pending')) pods.push(pod)
+    if (pod && isPodActive(pod) && (!isBlocking || pod.status.phase === 'Pending')) pods.push(pod)
     if (isBlocking) break
   }
   return pods
@@ -99,12 +99,12 @@ function viewOf(observed: ObservedStatefulSet): View {
     .filter(([ordinal]) => !isWanted.has(ordinal))
     .sort(([a], [b]) => b - a)
     .map(([, pod]) => pod)
-  return { observed, wanted, byOrdinal, condemned, isOrdered: set.spec?.podManagementPolicy !== 'Parallel' }
+  return { observed, wanted, byOrdinal, condemned, isOrdered: set.spec.podManagementPolicy !== 'Parallel' }
 }
 
 function isHealthy({ set, nowMs }: ObservedStatefulSet, pod: Pod): boolean {
-  if (isPodTerminating(pod) || pod.status?.phase !== 'Running') return false
-  return isPodReady(pod) && isPodAvailable(pod, set.spec?.minReadySeconds ?? 0, nowMs)
+  if (isPodTerminating(pod) || pod.status.phase !== 'Running') return false
+  return isPodReady(pod) && isPodAvailable(pod, set.spec.minReadySeconds ?? 0, nowMs)
 }
 
 /** Walks the desired ordinals. With OrderedReady, it stops at the first unhealthy pod. */
@@ -126,10 +126,10 @@ function planReplicas(view: View): { readonly step: Step; readonly mustWait: boo
  * A pod uses the current revision if it is below the partition or, without one, below the updated ordinals.
  */
 function revisionFor({ set, current, update }: ObservedStatefulSet, ordinal: number): Revision {
-  const { updateStrategy } = set.spec ?? {}
-  if (updateStrategy?.type === 'OnDelete' || current.name === update.name) return update
+  const { updateStrategy } = set.spec
+  if (updateStrategy.type === 'OnDelete' || current.name === update.name) return update
   const index = ordinal - firstOrdinal(set)
-  const untouched = updateStrategy?.rollingUpdate?.partition ?? set.status?.currentReplicas ?? 0
+  const untouched = updateStrategy.rollingUpdate?.partition ?? set.status.currentReplicas ?? 0
   return index < untouched ? current : update
 }
 
@@ -156,7 +156,7 @@ function planCondemned({ observed, condemned, isOrdered }: View): {
 /** Deletes the highest outdated pods up to maxUnavailable, which also counts unhealthy pods. */
 function planUpdate({ observed, wanted, byOrdinal }: View): Step {
   const { set, update } = observed
-  const { partition = 0, maxUnavailable = 1 } = set.spec?.updateStrategy?.rollingUpdate ?? {}
+  const { partition = 0, maxUnavailable = 1 } = set.spec.updateStrategy.rollingUpdate ?? {}
   let budget = Math.max(resolveIntOrPercent(maxUnavailable, wanted.length, true), 1)
   const outdated: Pod[] = []
   const first = firstOrdinal(set)
@@ -186,12 +186,12 @@ function statusOf({ observed, byOrdinal }: View): StatefulSetStatus {
     count((pod) => !isPodTerminating(pod) && pod.metadata.labels?.[revisionHashLabel] === name)
   const replicas = pods.length
   const updatedReplicas = ofRevision(update)
-  const readyReplicas = count((pod) => isPodReady(pod) && pod.status?.phase === 'Running')
+  const readyReplicas = count((pod) => isPodReady(pod) && pod.status.phase === 'Running')
   const availableReplicas = count(
     (pod) =>
-      pod.status?.phase === 'Running' && isPodAvailable(pod, set.spec?.minReadySeconds ?? 0, observed.nowMs),
+      pod.status.phase === 'Running' && isPodAvailable(pod, set.spec.minReadySeconds ?? 0, observed.nowMs),
   )
-  const isOnDelete = set.spec?.updateStrategy?.type === 'OnDelete'
+  const isOnDelete = set.spec.updateStrategy.type === 'OnDelete'
   const isRolledOut =
     !isOnDelete &&
     updatedReplicas === replicas &&

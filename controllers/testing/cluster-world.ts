@@ -92,9 +92,7 @@ export class ClusterWorld extends TestWorld {
   activePods(): readonly Pod[] {
     return this.api.all(pods).filter(({ metadata, status }) => {
       return (
-        metadata.deletionTimestamp === undefined &&
-        status?.phase !== 'Succeeded' &&
-        status?.phase !== 'Failed'
+        metadata.deletionTimestamp === undefined && status.phase !== 'Succeeded' && status.phase !== 'Failed'
       )
     })
   }
@@ -119,7 +117,7 @@ export class ClusterWorld extends TestWorld {
 
   #advance(pod: Pod): void {
     const { name, namespace, deletionTimestamp, finalizers } = pod.metadata
-    const nodeName = pod.spec?.nodeName
+    const nodeName = pod.spec.nodeName
     if (nodeName !== undefined && this.deadNodes.has(nodeName)) return
     if (deletionTimestamp !== undefined && (finalizers ?? []).length === 0) {
       this.api.remove(pods, namespace, name)
@@ -134,7 +132,7 @@ export class ClusterWorld extends TestWorld {
         }))
       return
     }
-    if (pod.status?.phase === undefined || pod.status.phase === 'Pending') this.#setPhase(pod, 'Running')
+    if (pod.status.phase === undefined || pod.status.phase === 'Pending') this.#setPhase(pod, 'Running')
     else if (pod.status.phase === 'Running') {
       const outcome = this.outcomeOf(pod)
       if (outcome) this.#setPhase(pod, outcome)
@@ -198,7 +196,7 @@ export class ClusterWorld extends TestWorld {
 }
 
 function isSchedulable(node: Node): boolean {
-  return !node.spec?.unschedulable && !node.spec?.taints?.some(({ effect }) => effect !== 'PreferNoSchedule')
+  return !node.spec.unschedulable && !node.spec.taints?.some(({ effect }) => effect !== 'PreferNoSchedule')
 }
 
 export function namespaceOf(name: string): Unsaved<Namespace> {

@@ -3,7 +3,8 @@ import { configMaps } from '../../lib/api/core/config-map.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import { formatTime } from '../../lib/api/meta/time.ts'
-import type { Deployment, Identified, Node, Pod, StatefulSet } from '../../lib/api/persisted.ts'
+import type { Deployment, Identified, Node, Pod, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted } from '../../lib/api/testing/persisted-meta.ts'
 import type { DeploymentSpec, PodSpec } from '../../lib/api/types.ts'
 import type { Kind, Resource } from '../../lib/api/kind.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
@@ -45,7 +46,7 @@ export interface PodOptions {
 export function podOf(options: PodOptions): Pod {
   const { name, phase = 'Running', ready = phase === 'Running', createdMs = epochMs } = options
   const readyAt = formatTime(options.readySinceMs ?? createdMs)
-  return {
+  return persisted<Unsaved<Pod>>({
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: {
@@ -69,7 +70,7 @@ export function podOf(options: PodOptions): Pod {
       containerStatuses: [{ name: 'c', ready, restartCount: options.restarts ?? 0, image: '', imageID: '' }],
       ...(options.ip === undefined ? {} : { podIP: options.ip, podIPs: [{ ip: options.ip }] }),
     },
-  }
+  })
 }
 
 /** A Deployment with the server's defaults applied. */
@@ -79,7 +80,7 @@ export function deploymentOf(
 ): Deployment {
   const { image = 'web:1', ...rest } = spec
   const labels = { app: name }
-  return {
+  return persisted<Unsaved<Deployment>>({
     apiVersion: 'apps/v1',
     kind: 'Deployment',
     metadata: { name, namespace: 'default', uid: `uid-${name}`, generation: 1, resourceVersion: '1', labels },
@@ -92,18 +93,18 @@ export function deploymentOf(
       template: { metadata: { labels }, spec: { containers: [{ name: 'web', image }] } },
       ...rest,
     },
-  }
+  })
 }
 
 export function statefulSetOf(name: string): StatefulSet {
   const labels = { app: name }
   const template = { metadata: { labels }, spec: { containers: [{ name: 'web', image: 'web:1' }] } }
-  return {
+  return persisted<Unsaved<StatefulSet>>({
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
     metadata: { name, namespace: 'default', uid: `uid-${name}`, generation: 1, resourceVersion: '1' },
     spec: { replicas: 1, serviceName: name, selector: { matchLabels: labels }, template },
-  }
+  })
 }
 
 export function nodeOf(

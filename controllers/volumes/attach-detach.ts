@@ -37,7 +37,7 @@ export const attachDetachController: Controller = {
     watchDrivers(setup)
     // Attachments are a source of keys too, because a volume can be deleted before them.
     const sources = [
-      setup.keysOf(persistentVolumes, { when: ({ spec }) => spec?.csi !== undefined }),
+      setup.keysOf(persistentVolumes, { when: ({ spec }) => spec.csi !== undefined }),
       setup.keysOf(volumeAttachments, { keys }),
     ]
     setup.reconcileKeys({ name: 'attach-detach', sources, reconcile })
@@ -54,7 +54,7 @@ export const attachDetachController: Controller = {
 
 /** The parts of an attachment that wake it. Its error is omitted, or a retry would skip the backoff. */
 function withoutFailure({ metadata, status }: VolumeAttachment): unknown {
-  return [metadata.uid, metadata.deletionTimestamp, metadata.finalizers, status?.attached === true]
+  return [metadata.uid, metadata.deletionTimestamp, metadata.finalizers, status.attached === true]
 }
 
 /** By node, the monotonic time at which the wait for an unmount began. */
@@ -64,7 +64,7 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
   const attachments = context.read(volumeAttachments).byIndex(volumeIndex, name)
   const volume = context.read(persistentVolumes).get(undefined, name)
   if (!volume) return detach(context, attachments.filter(isManaged))
-  if (!volume.spec?.csi) return
+  if (!volume.spec.csi) return
   const { attachRequired } = context.read(csiDrivers).get(undefined, volume.spec.csi.driver)?.spec ?? {}
   const { namespace, name: claimName = '' } = volume.spec.claimRef ?? {}
   const nowMs = context.platform.clock.monotonicMs()
@@ -98,7 +98,7 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
  * out and took effect after the controller had chosen another node. The one that was stored first then wins.
  */
 function mayAttach(context: ControllerContext, attachment: VolumeAttachment): boolean {
-  if (!isManaged(attachment) || attachment.status?.attached) return true
+  if (!isManaged(attachment) || attachment.status.attached) return true
   const name = attachment.spec.source.persistentVolumeName ?? ''
   const volume = context.read(persistentVolumes).get(undefined, name)
   if (!volume || !isSingleNode(volume)) return true
@@ -108,7 +108,7 @@ function mayAttach(context: ControllerContext, attachment: VolumeAttachment): bo
     .byIndex(volumeIndex, name)
     .toSorted((a, b) => Number(a.metadata.resourceVersion) - Number(b.metadata.resourceVersion))
   const holder =
-    all.find(({ status }) => status?.attached) ??
+    all.find(({ status }) => status.attached) ??
     all.find(({ metadata }) => metadata.finalizers?.length) ??
     all[0]
   return holder?.metadata.uid === attachment.metadata.uid
@@ -131,7 +131,7 @@ function attachmentOf(
   { metadata, spec }: PersistentVolume,
   nodeName: string,
 ): Unsaved<VolumeAttachment> {
-  const { driver = '', volumeHandle = '' } = spec?.csi ?? {}
+  const { driver = '', volumeHandle = '' } = spec.csi ?? {}
   const { crypto } = context.platform
   return {
     apiVersion: 'storage.k8s.io/v1',

@@ -21,8 +21,8 @@ export function attachedVolumes(
   volumeOf: (name: string) => PersistentVolume | undefined,
 ): readonly AttachedVolume[] {
   return attachments
-    .filter(({ status }) => status?.attached === true)
-    .map(({ spec }) => volumeOf(spec.source.persistentVolumeName ?? '')?.spec?.csi)
+    .filter(({ status }) => status.attached === true)
+    .map(({ spec }) => volumeOf(spec.source.persistentVolumeName ?? '')?.spec.csi)
     .filter(isDefined)
     .map((csi) => ({ name: uniqueVolumeName(csi), devicePath: '' }))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
@@ -30,7 +30,7 @@ export function attachedVolumes(
 
 export function reportAttachedVolumes(setup: ControllerSetup): void {
   setup.watch(volumeAttachments).addIndex(nodeIndex, ({ spec }) => [spec.nodeName])
-  const only = ({ status }: Node): unknown => status?.volumesAttached
+  const only = ({ status }: Node): unknown => status.volumesAttached
   setup.reconcileEach(nodes, { name: 'volumes-attached', only, reconcile })
 }
 
@@ -46,7 +46,7 @@ async function reconcile(context: ControllerContext, node: Node): Promise<void> 
   const volumesAttached = attachedVolumes(attachments, (volume) =>
     context.read(persistentVolumes).get(undefined, volume),
   )
-  if (deepEqual(volumesAttached, node.status?.volumesAttached ?? [])) return
+  if (deepEqual(volumesAttached, node.status.volumesAttached ?? [])) return
   // In a merge patch, null deletes the field.
   const status = { volumesAttached: volumesAttached.length > 0 ? volumesAttached : null }
   const patch = { metadata: { uid }, status }

@@ -25,7 +25,7 @@ export async function syncAttachment(
   const finalizer = `external-attacher/${attachment.spec.attacher.replaceAll(/[./]/g, '-')}`
   const { finalizers = [], deletionTimestamp } = attachment.metadata
   const isHeld = finalizers.includes(finalizer)
-  if (deletionTimestamp !== undefined ? !isHeld : attachment.status?.attached === true) return
+  if (deletionTimestamp !== undefined ? !isHeld : attachment.status.attached === true) return
   unconfirmed.read(persistentVolumes)
   const context = confirmDriverCall(unconfirmed)
   if (!context) return
@@ -78,7 +78,7 @@ function partsOf(context: ConfirmedContext, { spec }: VolumeAttachment) {
   const volume = context.read(persistentVolumes).get(undefined, spec.source.persistentVolumeName ?? '')
   const known = context.read(csiNodes).get(undefined, spec.nodeName)
   const nodeId = known?.spec.drivers.find(({ name }) => name === spec.attacher)?.nodeID
-  return { spec: volume?.spec ?? {}, csi: volume?.spec?.csi, nodeId }
+  return { spec: volume?.spec ?? {}, csi: volume?.spec.csi, nodeId }
 }
 
 async function attach(context: ConfirmedContext, attachment: VolumeAttachment): Promise<void> {

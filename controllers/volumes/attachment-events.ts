@@ -23,8 +23,8 @@ async function reconcile(
 ): Promise<ReconcileResult | void> {
   const { metadata, spec, status } = attachment
   const ageMs = context.nowMs() - (parseTime(metadata.creationTimestamp) ?? 0)
-  const failure = status?.attached ? undefined : status?.attachError?.message
-  const outcome = status?.attached ? 'attached' : (failure ?? '')
+  const failure = status.attached ? undefined : status.attachError?.message
+  const outcome = status.attached ? 'attached' : (failure ?? '')
   const reported = context.memory(nothingReported)
   const before = reported.outcome ?? (ageMs < recentMs ? '' : outcome)
   reported.outcome = outcome
@@ -36,15 +36,14 @@ async function reconcile(
 
 function report(context: ControllerContext, { spec }: VolumeAttachment, failure: string | undefined): void {
   const volume = spec.source.persistentVolumeName ?? ''
-  const { namespace, name = '' } =
-    context.read(persistentVolumes).get(undefined, volume)?.spec?.claimRef ?? {}
+  const { namespace, name = '' } = context.read(persistentVolumes).get(undefined, volume)?.spec.claimRef ?? {}
   const recorder = context.recorder('attachdetach-controller')
   const failed = `AttachVolume.Attach failed for volume "${volume}" : ${failure}`
   const succeeded = `AttachVolume.Attach succeeded for volume "${volume}"`
   for (const pod of podsUsing(
     context,
     objectKey(namespace, name),
-    (each) => each.spec?.nodeName === spec.nodeName,
+    (each) => each.spec.nodeName === spec.nodeName,
   )) {
     if (failure) recorder.event(pod, 'Warning', 'FailedAttachVolume', failed)
     else recorder.event(pod, 'Normal', 'SuccessfulAttachVolume', succeeded)

@@ -35,7 +35,7 @@ export interface AttachmentPlan {
 }
 
 export function isSingleNode({ spec }: PersistentVolume): boolean {
-  return (spec?.accessModes ?? []).every((mode) => mode.startsWith('ReadWriteOnce'))
+  return spec.accessModes.every((mode) => mode.startsWith('ReadWriteOnce'))
 }
 
 export function planAttachments({
@@ -45,13 +45,13 @@ export function planAttachments({
   nodeOf,
   waitedMs,
 }: ObservedAttachments): AttachmentPlan {
-  const csi = volume.spec?.csi
-  const placed = pods.filter((pod) => (pod.spec?.nodeName ?? '') !== '' && !isPodTerminal(pod))
-  const wanted = [...new Set(placed.map((pod) => pod.spec?.nodeName ?? ''))].sort()
+  const csi = volume.spec.csi
+  const placed = pods.filter((pod) => (pod.spec.nodeName ?? '') !== '' && !isPodTerminal(pod))
+  const wanted = [...new Set(placed.map((pod) => pod.spec.nodeName ?? ''))].sort()
   const name = csi === undefined ? '' : uniqueVolumeName(csi)
   const isInUse = (nodeName: string) => {
     const node = nodeOf(nodeName)
-    if (!node?.status?.volumesInUse?.includes(name) || isOutOfService(node)) return false
+    if (!node?.status.volumesInUse?.includes(name) || isOutOfService(node)) return false
     return isNodeReady(node) || waitedMs(nodeName) < unmountWaitMaxMs
   }
   const spare = attachments.filter(
@@ -64,7 +64,7 @@ export function planAttachments({
   const isTaken = isExclusive && holders.length > 0
   const attach = isTaken ? [] : isExclusive ? missing.slice(0, 1) : missing
   const blocked = placed.filter(
-    (pod) => missing.includes(pod.spec?.nodeName ?? '') && !attach.includes(pod.spec?.nodeName ?? ''),
+    (pod) => missing.includes(pod.spec.nodeName ?? '') && !attach.includes(pod.spec.nodeName ?? ''),
   )
   return { attach, detach, blocked, awaited: spare.map(({ spec }) => spec.nodeName).filter(isInUse) }
 }

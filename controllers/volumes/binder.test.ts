@@ -11,7 +11,7 @@ import { claimOf, defaultClassOf, volumeOf } from './objects.fixture.ts'
 
 const controllers = ['persistentvolume-binder-controller', 'persistentvolume-protection-controller']
 const phaseOf = (world: ClusterWorld, name: string) =>
-  world.api.get(persistentVolumeClaims, 'default', name)?.status?.phase
+  world.api.get(persistentVolumeClaims, 'default', name)?.status.phase
 
 t.test('a PVC and a PV are bound, whichever is created first', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers })
@@ -41,9 +41,9 @@ t.test('a PV that was reserved for a PVC is unbound when the PVC is bound to ano
   world.api.set(persistentVolumes, small)
   await world.run(1000)
   world.api.set(persistentVolumes, volumeOf('other'))
-  const phase = () => world.api.get(persistentVolumes, undefined, 'small')?.status?.phase
+  const phase = () => world.api.get(persistentVolumes, undefined, 'small')?.status.phase
   await world.until(() => phase() === 'Available', 'the reserved volume to be unbound')
-  t.equal(world.api.get(persistentVolumeClaims, 'default', 'c')?.spec?.volumeName, 'other')
+  t.equal(world.api.get(persistentVolumeClaims, 'default', 'c')?.spec.volumeName, 'other')
 })
 
 t.test('20 PVCs bind to 20 distinct PVs across leader changes', async (t) => {
@@ -59,11 +59,11 @@ t.test('20 PVCs bind to 20 distinct PVs across leader changes', async (t) => {
     await world.run(30)
   }
   const claims = () => world.api.all(persistentVolumeClaims)
-  await world.until(() => claims().every(({ status }) => status?.phase === 'Bound'), 'all to be bound')
-  t.equal(new Set(claims().map(({ spec }) => spec?.volumeName)).size, 20)
+  await world.until(() => claims().every(({ status }) => status.phase === 'Bound'), 'all to be bound')
+  t.equal(new Set(claims().map(({ spec }) => spec.volumeName)).size, 20)
   for (const { metadata, spec } of claims()) {
-    const volume = world.api.get(persistentVolumes, undefined, spec?.volumeName ?? '')
-    t.equal(volume?.spec?.claimRef?.uid, metadata.uid)
+    const volume = world.api.get(persistentVolumes, undefined, spec.volumeName ?? '')
+    t.equal(volume?.spec.claimRef?.uid, metadata.uid)
   }
 })
 
@@ -78,10 +78,10 @@ t.test('a released PV is not rebound, and is retained or deleted according to it
   }
   await world.until(() => policies.every((name) => phaseOf(world, name) === 'Bound'), 'all to be bound')
   for (const name of policies) world.api.remove(persistentVolumeClaims, 'default', name)
-  const phases = () => world.api.all(persistentVolumes).map(({ status }) => status?.phase)
+  const phases = () => world.api.all(persistentVolumes).map(({ status }) => status.phase)
   const wanted = ['Failed', 'Failed', 'Released']
   await world.until(() => phases().join() === wanted.join(), 'the phases to follow')
-  t.match(world.api.get(persistentVolumes, undefined, 'Recycle')?.status?.message, /No recycler plugin/)
+  t.match(world.api.get(persistentVolumes, undefined, 'Recycle')?.status.message, /No recycler plugin/)
 })
 
 t.test('a PVC is provisioned on the selected node, and its directory is deleted with it', async (t) => {

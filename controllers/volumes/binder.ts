@@ -40,9 +40,9 @@ export const persistentVolumeBinder: Controller = {
   callsOutside: true,
   start: (setup) => {
     const volumes = setup.watch(persistentVolumes)
-    volumes.addIndex(freeIndex, (volume) => (volume.spec?.claimRef ? [] : [volumeClassOf(volume)]))
+    volumes.addIndex(freeIndex, (volume) => (volume.spec.claimRef ? [] : [volumeClassOf(volume)]))
     volumes.addIndex(claimIndex, ({ spec }) =>
-      spec?.claimRef ? [objectKey(spec.claimRef.namespace, spec.claimRef.name ?? '')] : [],
+      spec.claimRef ? [objectKey(spec.claimRef.namespace, spec.claimRef.name ?? '')] : [],
     )
     setup.watch(storageClasses)
     setup.watch(nodes)
@@ -52,7 +52,7 @@ export const persistentVolumeBinder: Controller = {
     setup.reconcileEach(persistentVolumes, { name: 'volumes', reconcile: reconcileVolume })
     setup.reconcileEach(persistentVolumeClaims, {
       name: 'volume-provisioning',
-      when: ({ metadata, spec }) => !spec?.volumeName && metadata.deletionTimestamp === undefined,
+      when: ({ metadata, spec }) => !spec.volumeName && metadata.deletionTimestamp === undefined,
       workers: provisionWorkers,
       reconcile: async (context, claim) => {
         if (planFor(context, claim, []).type !== 'provision') return
@@ -72,7 +72,7 @@ function planFor(
   const volumes = context.read(persistentVolumes)
   const classes = context.read(storageClasses)
   const className = claimClassOf(claim)
-  const volumeName = claim.spec?.volumeName
+  const volumeName = claim.spec.volumeName
   return planClaim({
     claim,
     candidates: volumeName
@@ -90,7 +90,7 @@ async function reconcileClaim(
   claim: PersistentVolumeClaim,
 ): Promise<ReconcileResult | void> {
   const isUnscheduled = (pod: Pod): boolean => isPodActive(pod) && !isPodScheduled(pod)
-  const unscheduled = claim.spec?.volumeName ? [] : podsUsing(context, keyOf(claim), isUnscheduled)
+  const unscheduled = claim.spec.volumeName ? [] : podsUsing(context, keyOf(claim), isUnscheduled)
   const leftMs = ({ metadata }: Pod): number =>
     (parseTime(metadata.creationTimestamp) ?? 0) + consumerWaitMs - context.nowMs()
   const plan = planFor(
@@ -115,7 +115,7 @@ async function reconcileClaim(
       return { requeueAfterMs: Math.min(resyncMs, ...unscheduled.map(leftMs).filter((ms) => ms > 0)) }
     case 'lose': {
       const written = await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Lost'))
-      return written && claim.status?.phase !== 'Lost' ? report(context, claim, plan.event) : undefined
+      return written && claim.status.phase !== 'Lost' ? report(context, claim, plan.event) : undefined
     }
     default:
       return unreachable(plan)
@@ -131,7 +131,7 @@ function report(
 }
 
 async function reconcileVolume(context: ControllerContext, volume: PersistentVolume): Promise<void> {
-  const { namespace, name = '', uid } = volume.spec?.claimRef ?? {}
+  const { namespace, name = '', uid } = volume.spec.claimRef ?? {}
   const named = uid ? context.read(persistentVolumeClaims).get(namespace, name) : undefined
   const claim = named?.metadata.uid === uid ? named : undefined
   const plan = planVolume({ volume, claim })
@@ -170,7 +170,7 @@ function reportMismatch(
 /** Applies the reclaim policy of a released PV. After a failed attempt, the phase stays Failed. */
 async function reclaim(context: ControllerContext, volume: PersistentVolume): Promise<void> {
   // The new phase queues the PV again.
-  if (volume.status?.phase !== 'Released' && volume.status?.phase !== 'Failed') {
+  if (volume.status.phase !== 'Released' && volume.status.phase !== 'Failed') {
     await setVolumePhase(context, volume, { phase: 'Released' })
     return
   }
@@ -178,7 +178,7 @@ async function reclaim(context: ControllerContext, volume: PersistentVolume): Pr
     if (await setVolumePhase(context, volume, { phase: 'Failed', message }))
       context.recorder(component).event(volume, 'Warning', reason, message)
   }
-  const policy = volume.spec?.persistentVolumeReclaimPolicy
+  const policy = volume.spec.persistentVolumeReclaimPolicy
   if (policy === 'Recycle') return fail('VolumeFailedRecycle', 'No recycler plugin found for the volume!')
   if (policy !== 'Delete') return
   try {

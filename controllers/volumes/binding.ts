@@ -23,7 +23,7 @@ export async function setVolumePhase(
   volume: PersistentVolume,
   { phase, reason, message }: VolumePhase,
 ): Promise<PersistentVolume | undefined> {
-  const known = volume.status ?? {}
+  const known = volume.status
   const lastPhaseTransitionTime = known.phase === phase ? known.lastPhaseTransitionTime : context.now()
   const status = { phase, reason, message, lastPhaseTransitionTime }
   if (deepEqual(known, status)) return volume
@@ -48,7 +48,7 @@ export async function setClaimStatus(
 
 /** The status of a claim without a volume. */
 export function statusWithoutVolume(
-  { status = {} }: PersistentVolumeClaim,
+  { status }: PersistentVolumeClaim,
   phase: 'Pending' | 'Lost',
 ): PersistentVolumeClaimStatus {
   return withFields(status, {
@@ -61,14 +61,14 @@ export function statusWithoutVolume(
 
 /** The status of a bound PVC. Capacity is copied only at binding; afterwards, expansion updates it. */
 export function statusWithVolume(
-  { status = {} }: PersistentVolumeClaim,
+  { status }: PersistentVolumeClaim,
   { spec }: PersistentVolume,
 ): PersistentVolumeClaimStatus {
-  const bound = withFields(status, { phase: 'Bound', accessModes: spec?.accessModes })
+  const bound = withFields(status, { phase: 'Bound', accessModes: spec.accessModes })
   if (status.phase === 'Bound') return bound
   return withFields(bound, {
-    capacity: spec?.capacity,
-    currentVolumeAttributesClassName: spec?.volumeAttributesClassName,
+    capacity: spec.capacity,
+    currentVolumeAttributesClassName: spec.volumeAttributesClassName,
   })
 }
 

@@ -52,7 +52,7 @@ export type ClaimPlan =
 
 export function planClaim(observed: ObservedClaim): ClaimPlan {
   if (hasAnnotation(observed.claim, bindCompletedAnnotation)) return planBound(observed)
-  return (observed.claim.spec?.volumeName ?? '') === '' ? planUnbound(observed) : planNamed(observed)
+  return (observed.claim.spec.volumeName ?? '') === '' ? planUnbound(observed) : planNamed(observed)
 }
 
 function warning(reason: string, message: string): EventText {
@@ -64,14 +64,14 @@ function planBound({ claim, named }: ObservedClaim): ClaimPlan {
     type: 'lose',
     event: warning(reason, message),
   })
-  if ((claim.spec?.volumeName ?? '') === '')
+  if ((claim.spec.volumeName ?? '') === '')
     return lost(
       'ClaimLost',
       'Bound claim has lost reference to PersistentVolume. Data on the volume is lost!',
     )
   if (named === undefined)
     return lost('ClaimLost', 'Bound claim has lost its PersistentVolume. Data on the volume is lost!')
-  const holder = named.spec?.claimRef
+  const holder = named.spec.claimRef
   if (holder === undefined || holder.uid === claim.metadata.uid) return { type: 'bind', volume: named }
   return lost('ClaimMisbound', 'Two claims are bound to the same volume, this one is bound incorrectly')
 }
@@ -81,7 +81,7 @@ function planNamed({ claim, named }: ObservedClaim): ClaimPlan {
   if (named === undefined) return { type: 'pend', event: undefined }
   const name = JSON.stringify(named.metadata.name)
   if (isReservedFor(named, claim)) return { type: 'bind', volume: named }
-  if (named.spec?.claimRef !== undefined)
+  if (named.spec.claimRef !== undefined)
     return {
       type: 'pend',
       event: warning('FailedBinding', `volume ${name} already bound to a different claim.`),
@@ -97,7 +97,7 @@ function planUnbound(observed: ObservedClaim): ClaimPlan {
   const isDelayed = waitsForConsumer(storageClass)
   const volume = findVolumeFor(claim, candidates, { isDelayed })
   if (volume !== undefined) return { type: 'bind', volume }
-  const wantsDefault = claim.spec?.storageClassName === undefined && claimClassOf(claim) === ''
+  const wantsDefault = claim.spec.storageClassName === undefined && claimClassOf(claim) === ''
   if (wantsDefault && defaultClass !== undefined) return { type: 'take-class', name: defaultClass }
   if (isDelayed && !hasAnnotation(claim, selectedNodeAnnotation))
     return { type: 'pend', event: consumerEvent(observed.waitingPods) }

@@ -40,7 +40,7 @@ export function csiStorageDriver(context: ConfirmedContext, driver: string): Sto
     blamesNode: ({ node }, error) =>
       topologyFor(context, driver, node) !== undefined && isDriverFailure(error, 'ResourceExhausted'),
     create: (request) => create(context, driver, request),
-    expand: async ({ spec = {} }, sizeBytes) => {
+    expand: async ({ spec }, sizeBytes) => {
       const { csi } = spec
       const request = {
         volumeId: csi?.volumeHandle ?? '',
@@ -57,7 +57,7 @@ export function csiStorageDriver(context: ConfirmedContext, driver: string): Sto
     },
     remove: async (volume) => {
       const storageClass = context.read(storageClasses).get(undefined, volumeClassOf(volume))
-      const { claimRef, csi } = volume.spec ?? {}
+      const { claimRef, csi } = volume.spec
       const names = { volume: volume.metadata.name, claim: claimRef ?? {} }
       const secret = secretReference(storageClass?.parameters, 'provisioner', names)
       const request = {
@@ -76,12 +76,11 @@ async function create(
 ): Promise<ProvisionedSpec> {
   const { name, claim, storageClass, node } = requested
   // Snapshots, clones and populators are the work of the driver's own provisioner.
-  if ((claim.spec?.dataSourceRef ?? claim.spec?.dataSource) !== undefined)
-    throw new NoControllerService(driver)
-  const attributesClass = claim.spec?.volumeAttributesClassName || undefined
+  if ((claim.spec.dataSourceRef ?? claim.spec.dataSource) !== undefined) throw new NoControllerService(driver)
+  const attributesClass = claim.spec.volumeAttributesClassName || undefined
   const { parameters = {}, mountOptions } = storageClass
   const fsType = parameters[`${ownPrefix}fstype`]
-  const { accessModes, volumeMode } = claim.spec ?? {}
+  const { accessModes, volumeMode } = claim.spec
   const sizeBytes = toWhole(requestedStorage(claim))
   const names = { volume: name, claim: claim.metadata }
   const reference = (use: string) => secretReference(parameters, use, names)

@@ -11,9 +11,9 @@ import { managedAttachAnnotation } from '../../lib/api/storage/csi-volumes.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import { internalError, notFound } from '../../lib/api/meta/status.ts'
-import type { VolumeAttachment } from '../../lib/api/persisted.ts'
+import type { Unsaved, VolumeAttachment } from '../../lib/api/persisted.ts'
 import { volumeAttributesClasses } from '../../lib/api/storage/volume-attributes-class.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
@@ -30,12 +30,13 @@ const registrationOf = (name: string) => ({
   metadata: { name },
   spec: { drivers: [{ name: driver, nodeID: `id-${name}` }] },
 })
-const attachmentOf = (nodeName: string): VolumeAttachment => ({
-  apiVersion: 'storage.k8s.io/v1',
-  kind: 'VolumeAttachment',
-  metadata: persistedMeta({ name: nodeName }),
-  spec: { attacher: driver, nodeName, source: { persistentVolumeName: 'v' } },
-})
+const attachmentOf = (nodeName: string): VolumeAttachment =>
+  persisted<Unsaved<VolumeAttachment>>({
+    apiVersion: 'storage.k8s.io/v1',
+    kind: 'VolumeAttachment',
+    metadata: persistedMeta({ name: nodeName }),
+    spec: { attacher: driver, nodeName, source: { persistentVolumeName: 'v' } },
+  })
 
 t.test('a volume is attached to the nodes of its pods, and a single-node volume is detached first', (t) => {
   const plan = (
@@ -141,9 +142,9 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
     })
   world.api.set(storageClasses, classOf('disks', { provisioner: driver }))
   world.api.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
-  const phase = () => world.api.get(persistentVolumeClaims, 'default', 'c')?.status?.phase
+  const phase = () => world.api.get(persistentVolumeClaims, 'default', 'c')?.status.phase
   await world.until(() => phase() === 'Bound', 'the claim to be bound')
-  t.match(world.api.all(persistentVolumes)[0]?.spec?.csi, {
+  t.match(world.api.all(persistentVolumes)[0]?.spec.csi, {
     driver,
     volumeHandle: 'disk-1',
     volumeAttributes: { size: 'big' },
@@ -152,7 +153,7 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
   const { uid: _, resourceVersion: __, ...metadata } = podOf({ name: 'user' }).metadata
   world.api.set(pods, { ...podOf({ name: 'user', nodeName: 'n1', spec }), metadata })
   const requested = () => world.api.all(volumeAttachments)
-  await world.until(() => requested()[0]?.status?.attached === true, 'the volume to be attached')
+  await world.until(() => requested()[0]?.status.attached === true, 'the volume to be attached')
   t.match(requested(), [
     {
       spec: { nodeName: 'n1' },
@@ -160,7 +161,7 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
       metadata: { finalizers: ['external-attacher/disks-example-com'] },
     },
   ])
-  const hangingOn = () => world.api.get(nodes, undefined, 'n1')?.status?.volumesAttached
+  const hangingOn = () => world.api.get(nodes, undefined, 'n1')?.status.volumesAttached
   await world.until(() => hangingOn() !== undefined, 'the Node to list the volume')
   t.same(hangingOn(), [{ name: `kubernetes.io/csi/${driver}^disk-1`, devicePath: '' }])
   world.api.remove(pods, 'default', 'user')
@@ -202,22 +203,19 @@ t.test('a volume is created with the attributes of its class, and follows a chan
     persistentVolumeClaims,
     claimOf('c', { storageClassName: 'disks', volumeAttributesClassName: 'slow' }),
   )
-  await world.until(
-    () => claim().status?.currentVolumeAttributesClassName === 'slow',
-    'the claim to be bound',
-  )
+  await world.until(() => claim().status.currentVolumeAttributesClassName === 'slow', 'the claim to be bound')
   api.set(persistentVolumeClaims, {
     ...claim(),
     spec: { ...claim().spec, volumeAttributesClassName: 'fast' },
   })
   await world.until(
-    () => claim().status?.modifyVolumeStatus?.status === 'Pending',
+    () => claim().status.modifyVolumeStatus?.status === 'Pending',
     'the missing class to be reported',
   )
   addClass('fast')
-  await world.until(() => claim().status?.currentVolumeAttributesClassName === 'fast', 'the modification')
-  t.equal(claim().status?.modifyVolumeStatus, undefined)
-  t.equal(api.all(persistentVolumes)[0]?.spec?.volumeAttributesClassName, 'fast')
+  await world.until(() => claim().status.currentVolumeAttributesClassName === 'fast', 'the modification')
+  t.equal(claim().status.modifyVolumeStatus, undefined)
+  t.equal(api.all(persistentVolumes)[0]?.spec.volumeAttributesClassName, 'fast')
   t.same(calls, ['CreateVolume', 'ControllerModifyVolume'])
 })
 
@@ -278,7 +276,7 @@ t.test('a volume that reaches the cache after its claim and its pod is attached'
   api.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
   await world.until(() => api.all(volumeAttachments).length > 0, 'an attachment')
   t.match(api.all(volumeAttachments), [{ spec: { nodeName: 'n1' } }])
-  await world.until(() => api.all(volumeAttachments)[0]?.status?.attachError !== undefined, 'an error')
+  await world.until(() => api.all(volumeAttachments)[0]?.status.attachError !== undefined, 'an error')
   t.notMatch(world.logLines.join('\n'), /unexpectedly/, 'a missing driver is not logged as a bug')
 })
 
@@ -293,7 +291,7 @@ t.test('an attachment whose creation timed out does not attach a single-node vol
     const calls = serveDriver(world)
     const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
     const claimRef = { namespace: 'default', name: 'data' }
-    const attached = () => api.all(volumeAttachments).filter(({ status }) => status?.attached)
+    const attached = () => api.all(volumeAttachments).filter(({ status }) => status.attached)
     api.set(persistentVolumes, volumeOf('v', { csi, claimRef, accessModes: [mode] }))
     for (const name of ['n1', 'n2']) api.set(csiNodes, registrationOf(name))
     await world.run(1000)
@@ -331,8 +329,8 @@ t.test('a claim is expanded whether its volume or its driver appears last', asyn
       await world.run(5000)
       step()
     }
-    await world.until(() => claim()?.status?.capacity?.['storage'] === '3Gi', 'the claim to grow', 1000)
-    t.same(api.get(persistentVolumes, undefined, 'v')?.spec?.capacity, { storage: '3Gi' }, last)
+    await world.until(() => claim()?.status.capacity?.['storage'] === '3Gi', 'the claim to grow', 1000)
+    t.same(api.get(persistentVolumes, undefined, 'v')?.spec.capacity, { storage: '3Gi' }, last)
   }
 })
 
@@ -346,9 +344,9 @@ t.test('a node that lists a detached volume is corrected, if the controller mana
   for (const change of ['a new node', 'a late update']) {
     world.api.set(nodes, { ...node, metadata, status })
     await world.run(5000)
-    t.equal(world.api.get(nodes, undefined, 'n1')?.status?.volumesAttached, undefined, change)
+    t.equal(world.api.get(nodes, undefined, 'n1')?.status.volumesAttached, undefined, change)
   }
-  t.same(world.api.get(nodes, undefined, 'other')?.status?.volumesAttached, volumesAttached)
+  t.same(world.api.get(nodes, undefined, 'other')?.status.volumesAttached, volumesAttached)
 })
 
 t.test('an attachment is removed when a late CSIDriver says that none is required', async (t) => {
@@ -393,7 +391,7 @@ t.test('a failing expansion is retried with backoff, and keeps its error', async
   api.set(persistentVolumes, volumeOf('v', { csi, claimRef }, { annotations }))
   await world.run(30_000)
   t.ok(calls > 5 && calls < 30, `${calls} calls`)
-  t.match(claim().status?.conditions, [{ type: 'Resizing', message: /the pool is full/ }])
+  t.match(claim().status.conditions, [{ type: 'Resizing', message: /the pool is full/ }])
 })
 
 t.test('an attachment is attached when its driver is registered later', async (t) => {

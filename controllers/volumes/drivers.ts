@@ -105,8 +105,8 @@ export function watchDrivers(setup: ControllerSetup): void {
   setup
     .watch(pods)
     .addIndex(sidecarIndex, ({ spec }) =>
-      (spec?.containers ?? [])
-        .map(({ image = '' }) => /(csi-(?:provisioner|attacher|resizer))(?:[:@]|$)/.exec(image)?.[1])
+      spec.containers
+        .map(({ image }) => /(csi-(?:provisioner|attacher|resizer))(?:[:@]|$)/.exec(image)?.[1])
         .filter(isDefined),
     )
 }

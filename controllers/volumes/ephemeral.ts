@@ -20,7 +20,7 @@ const component = 'ephemeral_volume'
 /** The PVCs for a pod's ephemeral volumes, by volume name. Pure. */
 export function ephemeralClaims(pod: Pod): ReadonlyMap<string, Named<PersistentVolumeClaim>> {
   const claims = new Map<string, Named<PersistentVolumeClaim>>()
-  for (const volume of pod.spec?.volumes ?? []) {
+  for (const volume of pod.spec.volumes ?? []) {
     const template = volume.ephemeral?.volumeClaimTemplate
     if (template === undefined) continue
     claims.set(volume.name, {
@@ -46,7 +46,7 @@ export const ephemeralVolumeController: Controller = {
     setup.reconcileEach(podResource, {
       name: 'ephemeral-volume',
       when: ({ metadata, spec }) =>
-        metadata.deletionTimestamp === undefined && (spec?.volumes ?? []).some(({ ephemeral }) => ephemeral),
+        metadata.deletionTimestamp === undefined && (spec.volumes ?? []).some(({ ephemeral }) => ephemeral),
       only: existence,
       reconcile,
     })

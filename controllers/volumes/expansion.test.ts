@@ -47,7 +47,7 @@ t.test('a local-path PVC and its PV are expanded immediately', async (t) => {
     ...known,
     spec: { ...known.spec, resources: { requests: { storage: '3Gi' } } },
   }))
-  const capacity = () => world.api.get(persistentVolumeClaims, 'default', 'c')?.status?.capacity
+  const capacity = () => world.api.get(persistentVolumeClaims, 'default', 'c')?.status.capacity
   await world.until(() => capacity()?.['storage'] === '3Gi', 'the claim to grow')
-  t.same(world.api.get(persistentVolumes, undefined, 'v')?.spec?.capacity, { storage: '3Gi' })
+  t.same(world.api.get(persistentVolumes, undefined, 'v')?.spec.capacity, { storage: '3Gi' })
 })

@@ -50,8 +50,8 @@ export const volumeExpander: Controller = {
 }
 
 async function reconcile(unconfirmed: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
-  const volume = unconfirmed.read(persistentVolumes).get(undefined, claim.spec?.volumeName ?? '')
-  if (volume === undefined || volume.spec?.claimRef?.uid !== claim.metadata.uid) return
+  const volume = unconfirmed.read(persistentVolumes).get(undefined, claim.spec.volumeName ?? '')
+  if (volume === undefined || volume.spec.claimRef?.uid !== claim.metadata.uid) return
   const context = confirmDriverCall(unconfirmed)
   if (!context) return
   const recorder = context.recorder(component)
@@ -79,7 +79,7 @@ async function reconcile(unconfirmed: ControllerContext, claim: PersistentVolume
 
 /** Whether the status already reports an expansion to the requested size. */
 function isResizing(claim: PersistentVolumeClaim): boolean {
-  const { conditions = [], allocatedResources } = claim.status ?? {}
+  const { conditions = [], allocatedResources } = claim.status
   return (
     conditions.some(({ type }) => type === 'Resizing') &&
     (!allocatedResources || compareQuantities(storageOf(allocatedResources), requestedStorage(claim)) === 0)
@@ -102,8 +102,8 @@ async function grow(context: ConfirmedContext, { claim, volume, driver }: Work):
   const { sizeBytes, needsNode } = await driver.expand(volume, toWhole(wanted))
   const size = sizeBytes > toWhole(wanted) ? quantityOf(sizeBytes, 'BinarySI') : wanted
   const storage = formatQuantity(size)
-  if (compareQuantities(storageOf(volume.spec?.capacity), size) < 0) {
-    const spec = { ...volume.spec, capacity: { ...volume.spec?.capacity, storage } }
+  if (compareQuantities(storageOf(volume.spec.capacity), size) < 0) {
+    const spec = { ...volume.spec, capacity: { ...volume.spec.capacity, storage } }
     await context.client.resource(persistentVolumes).update({ ...volume, spec })
   }
   if (needsNode) return { state: 'waits-for-node', storage }

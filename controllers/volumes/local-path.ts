@@ -20,25 +20,24 @@ const hostnameLabel = 'kubernetes.io/hostname'
 export function localPath(context: ConfirmedContext): StorageDriver {
   return {
     refusal: ({ claim, storageClass, node }) => {
-      const { selector, volumeMode, dataSource, dataSourceRef } = claim.spec ?? {}
+      const { selector, volumeMode, dataSource, dataSourceRef } = claim.spec
       if (node === undefined)
         return 'volumeBindingMode must be WaitForFirstConsumer: a local-path volume is created on the node of its pod'
       if (volumeMode === 'Block') return 'local-path volumes are directories: volumeMode must be Filesystem'
-      if (claim.spec?.volumeAttributesClassName)
-        return 'claim.spec.volumeAttributesClassName is not supported'
+      if (claim.spec.volumeAttributesClassName) return 'claim.spec.volumeAttributesClassName is not supported'
       if (selector !== undefined) return 'claim.spec.selector is not supported'
       if ((dataSourceRef ?? dataSource) !== undefined) return 'claim.spec.dataSource is not supported'
       return (storageClass.mountOptions ?? []).length > 0 ? 'mountOptions are not supported' : undefined
     },
     create: async ({ name, claim, node }) => {
-      const isShared = claim.spec?.accessModes?.some((mode) => mode.endsWith('Many'))
+      const isShared = claim.spec.accessModes.some((mode) => mode.endsWith('Many'))
       const mode = isShared ? 'MULTI_NODE_MULTI_WRITER' : 'SINGLE_NODE_WRITER'
       const request = {
         name,
         capacityRange: { requiredBytes: toWhole(requestedStorage(claim)) },
         volumeCapabilities: [{ mount: {}, accessMode: { mode } }],
         parameters: {
-          'csi.storage.k8s.io/pvc/namespace': claim.metadata.namespace ?? '',
+          'csi.storage.k8s.io/pvc/namespace': claim.metadata.namespace,
           'csi.storage.k8s.io/pvc/name': claim.metadata.name,
         },
       }
@@ -61,12 +60,12 @@ export function localPath(context: ConfirmedContext): StorageDriver {
       }
     },
     expand: async ({ spec }, sizeBytes) => {
-      if (spec?.local?.fsType) throw badRequest('a volume with a disk of its own cannot be expanded')
+      if (spec.local?.fsType) throw badRequest('a volume with a disk of its own cannot be expanded')
       // The capacity of a directory is not enforced, so there is nothing to do.
       return { sizeBytes, needsNode: false }
     },
     remove: async ({ spec }) => {
-      const path = spec?.local?.path
+      const path = spec.local?.path
       const nodeName = hostOf(context, spec)
       // If the node no longer exists, there is nothing to delete.
       if (path === undefined || nodeName === undefined) return

@@ -11,8 +11,8 @@ import { mutableParametersOf, secretOf } from './csi-driver.ts'
 import { callAnywhere, confirmDriverCall, NoControllerService } from './drivers.ts'
 
 export function needsModification({ spec, status }: PersistentVolumeClaim): boolean {
-  if (status?.phase !== 'Bound') return false
-  const wanted = spec?.volumeAttributesClassName || undefined
+  if (status.phase !== 'Bound') return false
+  const wanted = spec.volumeAttributesClassName || undefined
   return (
     status.modifyVolumeStatus !== undefined ||
     (wanted !== undefined && wanted !== status.currentVolumeAttributesClassName)
@@ -23,14 +23,14 @@ export async function modifyVolume(
   unconfirmed: ControllerContext,
   claim: PersistentVolumeClaim,
 ): Promise<void> {
-  const volume = unconfirmed.read(persistentVolumes).get(undefined, claim.spec?.volumeName ?? '')
-  if (volume?.spec?.claimRef?.uid !== claim.metadata.uid) return
+  const volume = unconfirmed.read(persistentVolumes).get(undefined, claim.spec.volumeName ?? '')
+  if (volume?.spec.claimRef?.uid !== claim.metadata.uid) return
   const context = confirmDriverCall(unconfirmed)
   if (!context) return
   const recorder = context.recorder('volume_modify')
-  const target = claim.spec?.volumeAttributesClassName
+  const target = claim.spec.volumeAttributesClassName
   const write = (fields: PersistentVolumeClaim['status']) =>
-    setClaimStatus(context, claim, withFields(claim.status ?? {}, fields ?? {}))
+    setClaimStatus(context, claim, withFields(claim.status, fields ?? {}))
   const { csi } = volume.spec
   if (!target) {
     await write({ modifyVolumeStatus: undefined })

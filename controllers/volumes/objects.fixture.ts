@@ -1,6 +1,11 @@
 /** Minimal PVs, PVCs and StorageClasses for tests. */
-import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  StorageClass,
+  Unsaved,
+} from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { PersistentVolumeClaimSpec, PersistentVolumeSpec } from '../../lib/api/types.ts'
 
 export function volumeOf(
@@ -10,7 +15,7 @@ export function volumeOf(
 ): PersistentVolume {
   const { storage = '1Gi', ...rest } = spec
   const { phase = 'Available', ...metadata } = more
-  return {
+  return persisted<Unsaved<PersistentVolume>>({
     apiVersion: 'v1',
     kind: 'PersistentVolume',
     metadata: persistedMeta({ name, ...metadata }),
@@ -22,7 +27,7 @@ export function volumeOf(
       ...rest,
     },
     status: { phase },
-  }
+  })
 }
 
 export function claimOf(
@@ -31,7 +36,7 @@ export function claimOf(
   metadata: Partial<PersistentVolumeClaim['metadata']> = {},
 ): PersistentVolumeClaim {
   const { storage = '1Gi', ...rest } = spec
-  return {
+  return persisted<Unsaved<PersistentVolumeClaim>>({
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
     metadata: persistedMeta({ name, namespace: 'default', uid: `uid-${name}`, ...metadata }),
@@ -42,7 +47,7 @@ export function claimOf(
       ...rest,
     },
     status: { phase: 'Pending' },
-  }
+  })
 }
 
 export function classOf(name: string, more: Partial<StorageClass> = {}): StorageClass {

@@ -52,7 +52,7 @@ t.test('a WaitForFirstConsumer PVC waits for its pod, then for provisioning', (t
 })
 
 t.test('the default class is assigned retroactively, unless the class is explicitly empty', (t) => {
-  const { storageClassName: _, ...spec } = claimOf('c').spec ?? {}
+  const { storageClassName: _, ...spec } = claimOf('c').spec
   const unset = { ...claimOf('c'), spec }
   t.match(plan(unset, { defaultClass: 'standard' }), { type: 'take-class', name: 'standard' })
   t.match(plan(claimOf('c'), { defaultClass: 'standard' }), { type: 'pend' })

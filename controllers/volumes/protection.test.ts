@@ -43,7 +43,7 @@ t.test('a PVC and its PV are deleted only after their pod', async (t) => {
   world.api.set(persistentVolumes, volume)
   world.api.set(persistentVolumeClaims, claim)
   const findClaim = () => world.api.get(persistentVolumeClaims, 'default', 'c')
-  await world.until(() => findClaim()?.status?.phase === 'Bound', 'the claim to be bound')
+  await world.until(() => findClaim()?.status.phase === 'Bound', 'the claim to be bound')
   const volumes = [{ name: 'd', persistentVolumeClaim: { claimName: 'c' } }]
   const { uid: _, resourceVersion: __, ...metadata } = podOf({ name: 'user' }).metadata
   world.api.set(pods, { ...podOf({ name: 'user', nodeName: 'n1', spec: { volumes } }), metadata })

@@ -46,7 +46,7 @@ export function usesClaim(pod: Pod, name: string): boolean {
     pod.metadata.deletionTimestamp !== undefined && pod.metadata.deletionGracePeriodSeconds === 0
   const isUse = (volume: Volume) =>
     claimNameOf(pod, volume) === name && (volume.ephemeral === undefined || !isShutDown)
-  return isPodScheduled(pod) && (pod.spec?.volumes ?? []).some(isUse)
+  return isPodScheduled(pod) && (pod.spec.volumes ?? []).some(isUse)
 }
 
 /** Removes the finalizer from terminating PVCs that no pod uses. */
@@ -70,7 +70,7 @@ export const volumeProtectionController: Controller = {
     protect(setup, persistentVolumes, {
       name: 'volume-protection',
       finalizer: volumeProtection,
-      isUsed: (_, volume) => volume.status?.phase === 'Bound',
+      isUsed: (_, volume) => volume.status.phase === 'Bound',
     }),
 }
 
@@ -86,9 +86,8 @@ export const attributesClassProtectionController: Controller = {
       scope: { isOptional: true },
       finalizer: attributesClassFinalizer,
       isUsed: (context, { metadata: { name } }) =>
-        context
-          .read(persistentVolumes)
-          .list(undefined, ({ spec }) => spec?.volumeAttributesClassName === name).length > 0 ||
+        context.read(persistentVolumes).list(undefined, ({ spec }) => spec.volumeAttributesClassName === name)
+          .length > 0 ||
         context
           .read(persistentVolumeClaims)
           .list(undefined, (claim) => attributesClassesOf(claim).includes(name)).length > 0,
@@ -98,9 +97,9 @@ export const attributesClassProtectionController: Controller = {
 
 function attributesClassesOf({ spec, status }: PersistentVolumeClaim): readonly (string | undefined)[] {
   return [
-    spec?.volumeAttributesClassName,
-    status?.currentVolumeAttributesClassName,
-    status?.modifyVolumeStatus?.targetVolumeAttributesClassName,
+    spec.volumeAttributesClassName,
+    status.currentVolumeAttributesClassName,
+    status.modifyVolumeStatus?.targetVolumeAttributesClassName,
   ]
 }
 

@@ -126,7 +126,7 @@ export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): Un
   const { name, claim, storageClass } = request
   const { metadata, spec } = claim
   const { uid, namespace, resourceVersion } = metadata
-  const policy = storageClass.reclaimPolicy ?? 'Delete'
+  const policy = storageClass.reclaimPolicy
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolume',
@@ -139,8 +139,8 @@ export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): Un
       ...(policy === 'Delete' ? { finalizers: [storageFinalizer] } : {}),
     },
     spec: {
-      accessModes: spec?.accessModes,
-      capacity: { storage: spec?.resources?.requests?.['storage'] ?? '0' },
+      accessModes: spec.accessModes,
+      capacity: { storage: spec.resources.requests?.['storage'] ?? '0' },
       claimRef: {
         apiVersion: 'v1',
         kind: 'PersistentVolumeClaim',
@@ -151,7 +151,7 @@ export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): Un
       },
       persistentVolumeReclaimPolicy: policy,
       storageClassName: claimClassOf(claim),
-      volumeMode: spec?.volumeMode ?? 'Filesystem',
+      volumeMode: spec.volumeMode,
       ...(storageClass.mountOptions === undefined ? {} : { mountOptions: storageClass.mountOptions }),
       ...made,
     },
@@ -178,7 +178,7 @@ export async function removeStorage(
   const provisioner = annotations?.[provisionedByAnnotation]
   // An external provisioner decides about any CSI volume.
   if (provisioner === undefined)
-    return volume.spec?.csi ? undefined : 'it was not dynamically provisioned, so no driver can delete it'
+    return volume.spec.csi ? undefined : 'it was not dynamically provisioned, so no driver can delete it'
   const isHeld = finalizers.includes(storageFinalizer)
   if (deletionTimestamp !== undefined && !isHeld) return undefined
   // Read these before `confirm`, because the drivers look up the volume's node or class.

@@ -31,10 +31,10 @@ export type VolumePlan =
   | { readonly type: 'reclaim' }
 
 export function planVolume({ volume, claim }: ObservedVolume): VolumePlan {
-  const { claimRef, persistentVolumeReclaimPolicy } = volume.spec ?? {}
+  const { claimRef, persistentVolumeReclaimPolicy } = volume.spec
   if ((claimRef?.uid ?? '') === '') return { type: 'phase', phase: 'Available' }
   if (claim === undefined) return { type: 'reclaim' }
-  const volumeName = claim.spec?.volumeName ?? ''
+  const volumeName = claim.spec.volumeName ?? ''
   if (volumeName === volume.metadata.name) return { type: 'phase', phase: 'Bound' }
   if (volumeName === '')
     return isVolumeModeDifferent(claim, volume) ? { type: 'mismatch' } : { type: 'sync-claim' }

@@ -346,7 +346,7 @@ function newStep(): StepRecord {
 
 function podDelaysMs(pod: Pod, rules: DefaultAnnotations | undefined): readonly number[] {
   const { spec, status } = pod
-  if (!spec?.nodeName || status?.phase === 'Succeeded' || status?.phase === 'Failed') return []
+  if (!spec.nodeName || status?.phase === 'Succeeded' || status?.phase === 'Failed') return []
   if (isPodReady(pod) && spec.restartPolicy === 'Always') return []
   return spec.containers.flatMap((container) => {
     const { readyAfterMs, endsAfterMs, probeDelayMsMax = Infinity } = scriptOf(pod, container, rules) ?? {}

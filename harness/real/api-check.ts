@@ -229,7 +229,7 @@ class ApiCheck {
   async #leaderLeaseMs(): Promise<number> {
     const { items = [] } = (await this.#subject.clients.at(-1)?.resource(leases, 'kube-system').list()) ?? {}
     const held = items.filter(({ metadata }) => /^kube-(scheduler|controller-manager)$/.test(metadata.name))
-    return 1000 * Math.max(0, ...held.map(({ spec }) => spec?.leaseDurationSeconds ?? 0))
+    return 1000 * Math.max(0, ...held.map(({ spec }) => spec.leaseDurationSeconds ?? 0))
   }
 
   /** Ends the audit, once the watch of the store has every change that a response can have shown. */

@@ -104,7 +104,7 @@ export const certificatesWorkload: Workload = {
     ),
     decide: verb({ name: names, type: ['Approved', 'Denied'] }, async (user, { name, type }) => {
       const known = user.recall(certificateSigningRequests, name)
-      if (!known || known.status?.conditions) return
+      if (!known || known.status.conditions) return
       const status = { conditions: [{ type, status: 'True' }] }
       await user.api
         .resource(certificateSigningRequests)

@@ -318,11 +318,11 @@ export const jobsWorkload: Workload = {
     // Resume suspended Jobs that count failures per index. A failed pod carries the count of its index, so it
     // stays tracked until its replacement exists.
     for (const { metadata, spec } of user.all(jobs))
-      if (spec?.suspend && spec.backoffLimitPerIndex !== undefined)
+      if (spec.suspend && spec.backoffLimitPerIndex !== undefined)
         await user.patch(jobs, metadata.name, { spec: { suspend: false } })
     // Delete orphaned pods that restart on failure, because only a Job would end their restarts. First wait
     // for any orphaning deletion that is in progress.
-    const restarting = () => user.all(pods).filter(({ spec }) => spec?.restartPolicy === 'OnFailure')
+    const restarting = () => user.all(pods).filter(({ spec }) => spec.restartPolicy === 'OnFailure')
     const isOrphaning = () => user.all(jobs).some(({ metadata }) => metadata.finalizers?.includes('orphan'))
     while (restarting().length > 0 && isOrphaning()) await user.sleep(500)
     for (const { metadata } of restarting())
@@ -367,7 +367,7 @@ export const cronJobsWorkload: Workload = {
     for (const { metadata, status } of user.all(cronJobs)) {
       const firstRun = Math.floor(user.context.platform.clock.wallMs() / 86_400_000) * 1440 + 1
       const job = user.recall(jobs, `${metadata.name}-${firstRun}`)
-      if (job && !job.metadata.ownerReferences && !status?.lastScheduleTime)
+      if (job && !job.metadata.ownerReferences && !status.lastScheduleTime)
         await user.patch(cronJobs, metadata.name, { spec: { suspend: true } })
     }
   },

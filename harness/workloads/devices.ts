@@ -95,7 +95,7 @@ export const devicesWorkload: Workload = {
   finish: async (user) => {
     await user.patch(resourceSlices, 'rack', { spec: { devices: devicesOf(128) } })
     for (const { metadata, spec } of user.all(pods))
-      if (spec?.resourceClaims?.[0]?.resourceClaimName) await user.delete(pods, metadata.name)
+      if (spec.resourceClaims?.[0]?.resourceClaimName) await user.delete(pods, metadata.name)
   },
 }
 

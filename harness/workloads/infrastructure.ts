@@ -146,7 +146,7 @@ const taint = verb(
   { node: laterNodes, effect: ['NoExecute', 'NoSchedule', ''] },
   async (user, { node, effect }) => {
     const { metadata, spec } = await user.api.resource(nodes).get(node)
-    const others = (spec?.taints ?? []).filter(({ key }) => key !== taintKey)
+    const others = (spec.taints ?? []).filter(({ key }) => key !== taintKey)
     const taints = effect === '' ? others : [...others, { key: taintKey, value: 'disk', effect }]
     await user.patch(nodes, node, {
       metadata: { resourceVersion: metadata.resourceVersion },
@@ -207,7 +207,7 @@ export const nodesWorkload: Workload = {
   finish: async (user) => {
     // Cordon the tainted nodes. A pod with a brief toleration would be evicted and replaced there forever.
     for (const { metadata, spec } of user.all(nodes))
-      if (spec?.taints?.some(({ key, effect }) => key === taintKey && effect === 'NoExecute'))
+      if (spec.taints?.some(({ key, effect }) => key === taintKey && effect === 'NoExecute'))
         await user.patch(nodes, metadata.name, { spec: { unschedulable: true } })
     for (const name of bareNodes)
       await user.delete(nodes, name).catch((error: unknown) => {
@@ -286,7 +286,7 @@ export const volumesWorkload: Workload = {
       user.withOne(persistentVolumes, index, async ({ metadata, spec, status }) => {
         // Spare a provisioned volume until it is bound. As in Kubernetes, an earlier deletion blocks its
         // claim. See "a volume is deleted before its binding" in `transcripts/exemptions.txt`.
-        if (!spec?.csi || status?.phase === 'Bound') await user.delete(persistentVolumes, metadata.name)
+        if (!spec.csi || status.phase === 'Bound') await user.delete(persistentVolumes, metadata.name)
       }),
     ),
     'delete-pod': deletePod,

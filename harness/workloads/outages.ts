@@ -52,7 +52,7 @@ export const outagesWorkload: Workload = {
     }),
     'shut-down': verb({ node: names }, async (user, { node }) => {
       const { metadata, spec } = await user.api.resource(nodes).get(node)
-      const others = (spec?.taints ?? []).filter(({ key }) => key !== outOfServiceTaint)
+      const others = (spec.taints ?? []).filter(({ key }) => key !== outOfServiceTaint)
       await user.patch(nodes, node, {
         metadata: { resourceVersion: metadata.resourceVersion },
         spec: { taints: [...others, { key: outOfServiceTaint, effect: 'NoExecute' }] },

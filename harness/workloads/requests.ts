@@ -233,7 +233,7 @@ export const admissionWorkload: Workload = {
     await user.ensure(namespaces, `${user.namespace}-2`)
     await user.ensure(resourceQuotas, 'q', { spec: { hard: quotaHard } })
     const { metadata, status } = await user.api.resource(resourceQuotas, user.namespace).get('q')
-    if (status?.used) return
+    if (status.used) return
     const initial = { hard: quotaHard, used: { configmaps: '0' } }
     await user.patch(
       resourceQuotas,
@@ -248,7 +248,7 @@ export const admissionWorkload: Workload = {
     create: createConfigMap,
     // Keeps the quota close to its limit.
     fill: verb({ room: [1, 2], count: [2, 3] }, async (user, { room, count }) => {
-      const used = Number(user.recall(resourceQuotas, 'q')?.status?.used?.['configmaps'])
+      const used = Number(user.recall(resourceQuotas, 'q')?.status.used?.['configmaps'])
       await user.patch(
         resourceQuotas,
         'q',

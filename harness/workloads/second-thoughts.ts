@@ -48,7 +48,7 @@ export const keepJobs: Verb = verb({}, async (user) => {
   if (untilMs < 10_000) await user.sleep(untilMs)
   for (const job of user.all(jobs)) {
     const owner = controllerOf(job)
-    if (!owner || !isConditionTrue(job.status?.conditions, 'Complete')) continue
+    if (!owner || !isConditionTrue(job.status.conditions, 'Complete')) continue
     await user.patch(jobs, job.metadata.name, { metadata: { ownerReferences: null } })
     await user.patch(cronJobs, owner.name, { spec: { successfulJobsHistoryLimit: 0 } })
   }
@@ -85,7 +85,7 @@ export const keepFinishedJob: Verb = verb({}, async (user) => {
   await user.create(jobs, name, { spec: { template: taskOf('true'), ttlSecondsAfterFinished: 2 } })
   await user.sleep(1000)
   const finishedMs = parseTime(
-    user.all(jobs).find(({ metadata }) => metadata.name === name)?.status?.completionTime,
+    user.all(jobs).find(({ metadata }) => metadata.name === name)?.status.completionTime,
   )
   if (finishedMs === undefined) return
   await user.sleep(Math.max(0, finishedMs + 1950 - user.context.platform.clock.wallMs()))

@@ -53,14 +53,13 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
   const { pod, container, image, sandbox } = input
   const { metadata, spec } = pod
   const security = container.securityContext
-  const podSecurity = spec?.securityContext
-  const runAsUser = security?.runAsUser ?? podSecurity?.runAsUser
+  const podSecurity = spec.securityContext
+  const runAsUser = security?.runAsUser ?? podSecurity.runAsUser
   // Kubernetes passes on the image's user without its group.
   const user = runAsUser === undefined ? image.config.user.replace(/:.*/, '') : String(runAsUser)
-  if ((security?.runAsNonRoot ?? podSecurity?.runAsNonRoot) === true)
-    refuseRoot(user, runAsUser !== undefined)
-  const group = security?.runAsGroup ?? podSecurity?.runAsGroup
-  const fsGroup = podSecurity?.fsGroup
+  if ((security?.runAsNonRoot ?? podSecurity.runAsNonRoot) === true) refuseRoot(user, runAsUser !== undefined)
+  const group = security?.runAsGroup ?? podSecurity.runAsGroup
+  const fsGroup = podSecurity.fsGroup
   const granted = withGrants(input)
   const imageVolumes = new Set(image.config.volumes.filter((path) => path.startsWith('/')).map(cleanPath))
   for (const { destination } of granted.mounts) imageVolumes.delete(destination)
@@ -68,7 +67,7 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
     id: input.id,
     owner: {
       podUid: metadata.uid,
-      podNamespace: metadata.namespace ?? '',
+      podNamespace: metadata.namespace,
       podName: metadata.name,
       containerName: container.name,
       kind: input.kind,
@@ -80,7 +79,7 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
       imageName: input.isSimulated ? (container.image ?? '') : tagNameOf(image, container.image ?? ''),
       imageRef: digestNameOf(image, container.image ?? ''),
       resources: resourceTextsOf(container),
-      ...(pod.spec?.resources && { podLimits: pod.spec.resources.limits ?? {} }),
+      ...(pod.spec.resources && { podLimits: pod.spec.resources.limits ?? {} }),
     },
     layers: image.layers,
     arguments: argumentsOf(container, image, input.environment),
@@ -89,11 +88,11 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
     user,
     ...(group === undefined ? {} : { group }),
     supplementalGroups: [
-      ...(podSecurity?.supplementalGroups ?? []),
+      ...(podSecurity.supplementalGroups ?? []),
       ...(fsGroup === undefined ? [] : [fsGroup]),
     ],
     hostname: input.hostname,
-    hasStrictGroups: podSecurity?.supplementalGroupsPolicy === 'Strict',
+    hasStrictGroups: podSecurity.supplementalGroupsPolicy === 'Strict',
     namespaces: sandbox.namespaces,
     sharesPidsWith: input.sharesPidsWith,
     ...granted,
@@ -233,7 +232,7 @@ export function containerResources(
   cpuPeriodUs = cpuPeriodUsDefault,
 ): ContainerResources {
   const { limits, requests } = container.resources ?? {}
-  const ofPod = pod.spec?.resources?.limits
+  const ofPod = pod.spec.resources?.limits
   const cpuLimit = milli(limits?.cpu ?? ofPod?.cpu)
   const cpuRequest = milli(requests?.cpu ?? limits?.cpu) ?? 0
   const memoryLimit = integerOf(limits?.memory ?? ofPod?.memory)
@@ -248,7 +247,7 @@ export function containerResources(
 
 /** −997 for Guaranteed and 1000 for BestEffort. Burstable gets 2 to 999, lower for larger memory requests. */
 export function oomScoreAdjOf(pod: Pod, requestBytes: number, nodeMemoryBytes: number): number {
-  if ((pod.spec?.priority ?? 0) >= 2_000_000_000) return -997
+  if ((pod.spec.priority ?? 0) >= 2_000_000_000) return -997
   const qos = qosClass(pod)
   if (qos === 'Guaranteed') return -997
   if (qos === 'BestEffort') return 1000
@@ -258,9 +257,9 @@ export function oomScoreAdjOf(pod: Pod, requestBytes: number, nodeMemoryBytes: n
 
 function securityOf(pod: Pod, container: Container): ContainerSecurity {
   const own = container.securityContext
-  const ofPod = pod.spec?.securityContext
-  const profile = own?.seccompProfile ?? ofPod?.seccompProfile
-  const appArmor = own?.appArmorProfile ?? ofPod?.appArmorProfile
+  const ofPod = pod.spec.securityContext
+  const profile = own?.seccompProfile ?? ofPod.seccompProfile
+  const appArmor = own?.appArmorProfile ?? ofPod.appArmorProfile
   const isPrivileged = own?.privileged === true
   return {
     isPrivileged,

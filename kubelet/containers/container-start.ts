@@ -172,7 +172,7 @@ async function pidSharingOf(
   const { pod, container } = request
   const { runtime } = context.host
   const podUid = pod.metadata.uid
-  if (pod.spec?.shareProcessNamespace === true) return 'pod'
+  if (pod.spec.shareProcessNamespace === true) return 'pod'
   const target = ephemeralContainersOf(pod).find(({ name }) => name === container.name)?.targetContainerName
   if (!target) return undefined
   const records = await runtime.list(podUid)
@@ -232,7 +232,7 @@ async function systemMounts(
   }
   if (!taken.has('/dev/shm')) {
     const source =
-      pod.spec?.hostIPC === true
+      pod.spec.hostIPC === true
         ? '/dev/shm'
         : await host.volumes.prepareDirectory({
             podUid,
@@ -246,7 +246,7 @@ async function systemMounts(
       destination: '/dev/shm',
       source,
       isReadOnly: false,
-      flags: pod.spec?.hostIPC ? [] : ['nosuid', 'nodev', 'noexec'],
+      flags: pod.spec.hostIPC ? [] : ['nosuid', 'nodev', 'noexec'],
     })
   }
   return mounts

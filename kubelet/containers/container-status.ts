@@ -144,7 +144,7 @@ function restartWaiting(
   // CrashLoopBackOff is reported until the next attempt is running, so that the status does not flap.
   const isRestarting = work?.operation === 'pulling' || work?.operation === 'starting'
   if (work?.crashBackoff !== undefined && restartAtMs > (isRestarting ? endedAtMs : monotonicMs)) {
-    const where = `pod=${pod.metadata?.name}_${pod.metadata?.namespace}(${pod.metadata?.uid})`
+    const where = `pod=${pod.metadata.name}_${pod.metadata.namespace}(${pod.metadata.uid})`
     const delay = formatDelay(work.crashBackoff.delayMs)
     const message = `back-off ${delay} restarting failed container=${container.name} ${where}`
     return { reason: 'CrashLoopBackOff', message }

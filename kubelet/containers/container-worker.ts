@@ -366,7 +366,7 @@ export class ContainerWorker implements ContainerWork {
 
 /** A container's own image and those of its image volumes. */
 function imagesOf(pod: Pod, container: Container): readonly Container[] {
-  const mounted = (pod.spec?.volumes ?? [])
+  const mounted = (pod.spec.volumes ?? [])
     .map(({ name, image }) =>
       image && container.volumeMounts?.some((mount) => mount.name === name)
         ? { name: container.name, image: image.reference, imagePullPolicy: image.pullPolicy }

@@ -1,5 +1,6 @@
 import t from 'tap'
-import type { Service } from '../../lib/api/persisted.ts'
+import type { Service, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted } from '../../lib/api/testing/persisted-meta.ts'
 import type { Container } from '../../lib/api/types.ts'
 import {
   containerEnvironment,
@@ -98,12 +99,13 @@ t.test('a missing reference is an error unless it is optional', async (t) => {
 })
 
 t.test('services of the namespace and the API server itself become variables', async (t) => {
-  const service = (name: string, namespace: string): Service => ({
-    apiVersion: 'v1',
-    kind: 'Service',
-    metadata: { name, namespace, uid: `uid-${name}`, resourceVersion: '1' },
-    spec: { clusterIP: '10.96.0.7', ports: [{ name: 'http', port: 80 }] },
-  })
+  const service = (name: string, namespace: string): Service =>
+    persisted<Unsaved<Service>>({
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata: { name, namespace, uid: `uid-${name}`, resourceVersion: '1' },
+      spec: { clusterIP: '10.96.0.7', ports: [{ name: 'http', port: 80 }] },
+    })
   const services = [
     service('my-db', 'default'),
     service('kubernetes', 'default'),

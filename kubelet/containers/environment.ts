@@ -200,7 +200,7 @@ export function fieldValue(path: string, pod: Pod, facts: PodFacts): string {
     case 'metadata.name':
       return metadata.name
     case 'metadata.namespace':
-      return metadata.namespace ?? ''
+      return metadata.namespace
     case 'metadata.uid':
       return metadata.uid
     case 'metadata.labels':
@@ -210,7 +210,7 @@ export function fieldValue(path: string, pod: Pod, facts: PodFacts): string {
     case 'spec.nodeName':
       return facts.nodeName
     case 'spec.serviceAccountName':
-      return spec?.serviceAccountName ?? ''
+      return spec.serviceAccountName ?? ''
     case 'status.hostIP':
       return facts.hostIPs[0] ?? ''
     case 'status.hostIPs':
@@ -250,7 +250,7 @@ export function resourceValue(
   pod: Pod,
   facts: PodFacts,
 ): string {
-  const all = [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])]
+  const all = [...(pod.spec.initContainers ?? []), ...pod.spec.containers]
   const named = selector.containerName ? all.find((one) => one.name === selector.containerName) : container
   const [list, ...rest] = selector.resource.split('.')
   const name = rest.join('.')
@@ -260,7 +260,7 @@ export function resourceValue(
     )
   }
   const fallback = ['cpu', 'memory', 'ephemeral-storage'].includes(name)
-    ? (pod.spec?.resources?.limits?.[name] ?? facts.allocatable[name])
+    ? (pod.spec.resources?.limits?.[name] ?? facts.allocatable[name])
     : undefined
   try {
     const own = parseQuantity(named.resources?.[list]?.[name] ?? '0').nano
@@ -275,10 +275,10 @@ export function resourceValue(
 
 /** `<NAME>_SERVICE_HOST` and the like, for the pod's namespace and the API server's own service. */
 function serviceVariables({ pod, services }: EnvironmentSources): readonly (readonly [string, string])[] {
-  const isLinked = pod.spec?.enableServiceLinks !== false
+  const isLinked = pod.spec.enableServiceLinks !== false
   return services
     .filter(({ metadata, spec }) => {
-      if (!spec?.clusterIP || spec.clusterIP === 'None') return false
+      if (!spec.clusterIP || spec.clusterIP === 'None') return false
       if (metadata.namespace === 'default' && metadata.name === 'kubernetes') return true
       return isLinked && metadata.namespace === pod.metadata.namespace
     })
@@ -288,12 +288,12 @@ function serviceVariables({ pod, services }: EnvironmentSources): readonly (read
 
 function variablesOf({ metadata, spec }: Service): readonly (readonly [string, string])[] {
   const name = metadata.name.toUpperCase().replaceAll('-', '_')
-  const host = spec?.clusterIP ?? ''
-  const [first] = spec?.ports ?? []
+  const host = spec.clusterIP ?? ''
+  const [first] = spec.ports ?? []
   if (first === undefined) return []
-  const named = (spec?.ports ?? []).filter((port) => port.name)
-  const links = (spec?.ports ?? []).flatMap((port) => {
-    const protocol = port.protocol ?? 'TCP'
+  const named = (spec.ports ?? []).filter((port) => port.name)
+  const links = (spec.ports ?? []).flatMap((port) => {
+    const protocol = port.protocol
     const prefix = `${name}_PORT_${port.port}_${protocol.toUpperCase()}`
     const url = `${protocol.toLowerCase()}://${formatAddress({ host, port: port.port })}`
     return [
@@ -313,10 +313,7 @@ function variablesOf({ metadata, spec }: Service): readonly (readonly [string, s
           String(port.port),
         ] as const,
     ),
-    [
-      `${name}_PORT`,
-      `${(first.protocol ?? 'TCP').toLowerCase()}://${formatAddress({ host, port: first.port })}`,
-    ],
+    [`${name}_PORT`, `${(first.protocol).toLowerCase()}://${formatAddress({ host, port: first.port })}`],
     ...links,
   ]
 }

@@ -2,7 +2,8 @@
 import { defaultPullPolicy } from '../../lib/api/core/pull-policy.ts'
 import { secrets } from '../../lib/api/core/secret.ts'
 import { isNotFound } from '../../lib/api/meta/status.ts'
-import type { Container, ObjectReference, Secret } from '../../lib/api/types.ts'
+import type { Secret } from '../../lib/api/persisted.ts'
+import type { Container, ObjectReference } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Image, ImageError } from '../images/image-service.ts'
 import { matchingCredentials, type PullLogin } from '../images/credentials.ts'
@@ -132,7 +133,7 @@ async function credentialsFor(
   signal: AbortSignal,
 ): Promise<readonly PullLogin[]> {
   const found: Secret[] = []
-  for (const { name } of pod.spec?.imagePullSecrets ?? []) {
+  for (const { name } of pod.spec.imagePullSecrets ?? []) {
     if (!name) continue
     try {
       found.push(await context.client.resource(secrets, pod.metadata.namespace).get(name, { signal }))

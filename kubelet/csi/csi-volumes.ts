@@ -274,8 +274,8 @@ export class CsiVolumes {
     const name = attachmentNameOf(csi, nodeName, (text) => toHex(platform.crypto.digest(text)))
     try {
       const { status } = await client.resource(volumeAttachments).get(name, { signal })
-      if (status?.attached === true) return status.attachmentMetadata ?? {}
-      const problem = status?.attachError?.message
+      if (status.attached === true) return status.attachmentMetadata ?? {}
+      const problem = status.attachError?.message
       throw new VolumeError(
         `volume "${specName}" is not attached to this node yet${problem === undefined ? '' : `: ${problem}`}`,
       )
@@ -312,12 +312,12 @@ export class CsiVolumes {
 /** The volume context for `podInfoOnMount`. */
 function podContext({ pod, isEphemeral }: CsiMount, features: CSIDriverSpec): TextMap {
   if (features.podInfoOnMount !== true) return {}
-  const { name, namespace = '', uid } = pod.metadata
+  const { name, namespace, uid } = pod.metadata
   return {
     'csi.storage.k8s.io/pod.name': name,
     'csi.storage.k8s.io/pod.namespace': namespace,
     'csi.storage.k8s.io/pod.uid': uid,
-    'csi.storage.k8s.io/serviceAccount.name': pod.spec?.serviceAccountName ?? '',
+    'csi.storage.k8s.io/serviceAccount.name': pod.spec.serviceAccountName ?? '',
     'csi.storage.k8s.io/ephemeral': String(isEphemeral),
   }
 }

@@ -86,7 +86,7 @@ export class ClaimedDevices {
    * @throws ClaimError
    */
   async prepare(pod: Pod, signal: AbortSignal): Promise<void> {
-    for (const entry of pod.spec?.resourceClaims ?? []) {
+    for (const entry of pod.spec.resourceClaims ?? []) {
       const name = claimNameOf(pod, entry)
       if (name === undefined)
         throw new ClaimError(`the ResourceClaim for "${entry.name}" has not been created`)
@@ -103,7 +103,7 @@ export class ClaimedDevices {
   claimsOf(pod: Pod, container: Container): readonly ContainerClaim[] {
     return (container.resources?.claims ?? [])
       .map(({ name, request }) => {
-        const entry = pod.spec?.resourceClaims?.find((one) => one.name === name)
+        const entry = pod.spec.resourceClaims?.find((one) => one.name === name)
         const claimName = entry && claimNameOf(pod, entry)
         const use = this.#uses.find(
           ({ podUid, claim }) => podUid === pod.metadata.uid && claim.name === claimName,
@@ -140,11 +140,11 @@ export class ClaimedDevices {
   }
 
   async #prepare(pod: Pod, name: string, signal: AbortSignal): Promise<void> {
-    const { namespace = '', uid: podUid } = pod.metadata
+    const { namespace, uid: podUid } = pod.metadata
     const { metadata, status } = await this.#options.client
       .resource(resourceClaims, namespace)
       .get(name, { signal })
-    if (!status?.reservedFor?.some(({ uid }) => uid === podUid))
+    if (!status.reservedFor?.some(({ uid }) => uid === podUid))
       throw new Error('it is not reserved for this pod')
     const claim = { namespace, name, uid: metadata.uid }
     const drivers = [...new Set(status.allocation?.devices?.results?.map(({ driver }) => driver))]

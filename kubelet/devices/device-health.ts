@@ -8,7 +8,7 @@ type Sources = Pick<WorkerContext, 'devices' | 'claims' | 'features'>
 export function withDeviceHealth(sources: Sources, pod: Pod, status: PodStatus): PodStatus {
   if (!sources.features.gates.ResourceHealthStatus) return status
   const byContainer = new Map(
-    pod.spec?.containers.map((container) => [container.name, resourcesOf(sources, pod, container)]),
+    pod.spec.containers.map((container) => [container.name, resourcesOf(sources, pod, container)]),
   )
   if ([...byContainer.values()].every(({ length }) => length === 0)) return status
   const containerStatuses = status.containerStatuses?.map((one) => {

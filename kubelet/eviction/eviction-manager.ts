@@ -161,7 +161,7 @@ export class EvictionManager {
     const { runtime, volumes } = this.#context.host
     const uid = pod.metadata.uid
     const paths = new Map<string, string>()
-    for (const { name, emptyDir } of pod.spec?.volumes ?? []) {
+    for (const { name, emptyDir } of pod.spec.volumes ?? []) {
       const path = emptyDir === undefined ? undefined : await volumes.find(uid, name)
       if (path !== undefined) paths.set(`volume/${name}`, path)
     }

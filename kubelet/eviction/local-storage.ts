@@ -28,13 +28,13 @@ export function hasStorageLimit({ spec }: Pick<Pod, 'spec'>): boolean {
   }: {
     readonly emptyDir?: { readonly sizeLimit?: string | number | undefined } | undefined
   }) => emptyDir?.sizeLimit !== undefined && toWhole(parseQuantity(emptyDir.sizeLimit)) > 0
-  return (spec?.volumes ?? []).some(isLimited) || podLimits({ spec }).has('ephemeral-storage')
+  return (spec.volumes ?? []).some(isLimited) || podLimits({ spec }).has('ephemeral-storage')
 }
 
 /** Returns the eviction message if a limit is exceeded. */
 export function storageExcess(pod: Pod, use: StorageUse): string | undefined {
   const exceeds = (used: number, limit: Quantity) => compareQuantities(parseQuantity(used), limit) > 0
-  for (const { name, emptyDir } of pod.spec?.volumes ?? []) {
+  for (const { name, emptyDir } of pod.spec.volumes ?? []) {
     const limit = parseQuantity(emptyDir?.sizeLimit ?? 0)
     if (toWhole(limit) > 0 && exceeds(use.volumes.get(name) ?? 0, limit))
       return `Usage of EmptyDir volume "${name}" exceeds the limit "${formatQuantity(limit)}". `

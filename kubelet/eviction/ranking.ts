@@ -21,7 +21,7 @@ export function evictionOrder(
   { resource }: Pick<Shortage, 'resource'>,
 ): readonly RankedPod[] {
   const excess = ({ pod, used }: RankedPod) => used - requestOf(pod, resource)
-  const priority = ({ pod }: RankedPod) => pod.spec?.priority ?? 0
+  const priority = ({ pod }: RankedPod) => pod.spec.priority ?? 0
   return pods
     .filter(({ pod }) => !isCriticalPod(pod))
     .sort((a, b) => {

@@ -126,7 +126,7 @@ t.test("a provider has the kubelet's environment and its configured variables", 
   const config = parseCredentialProviders(configOf({ env: [{ name: 'OWN', value: 'me' }] }))
   const logins = await new CredentialProviders(platform, config, directory).loginsFor({
     client: trusted({}),
-    pod: trusted({ metadata: { name: 'p' } }),
+    pod: trusted({ metadata: { name: 'p' }, spec: {} }),
     image: 'a.test/x',
     signal: new AbortController().signal,
   })

@@ -140,7 +140,7 @@ async function accountFor(
   { token }: CredentialProvider,
   { client, pod, signal }: CredentialRequest,
 ): Promise<Account | 'unfit' | undefined> {
-  const name = pod.spec?.serviceAccountName
+  const name = pod.spec.serviceAccountName
   if (token === undefined || !name) return token?.requiresAccount ? 'unfit' : undefined
   const { metadata } = await client.resource(serviceAccounts, pod.metadata.namespace).get(name, { signal })
   const { uid, annotations = {} } = metadata

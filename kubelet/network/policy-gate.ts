@@ -83,7 +83,7 @@ export class PolicyGate {
   /** Undefined if the pod has no gate. Before the first list only static pods start, which need no API. */
   #policies(): NodePolicies | undefined {
     const { mayStart, networkPolicies } = this.#context
-    return mayStart() && !this.#pod().spec?.hostNetwork ? networkPolicies : undefined
+    return mayStart() && !this.#pod().spec.hostNetwork ? networkPolicies : undefined
   }
 
   async #findObstacle(

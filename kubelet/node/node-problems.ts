@@ -1,5 +1,5 @@
 /** What keeps a node from running a new pod, or from cleaning up, in the form that `skedia status` shows. */
-import type { Node } from '../../lib/api/types.ts'
+import type { Node } from '../../lib/api/persisted.ts'
 import { FilesError } from '../../lib/platform/files.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import type { PressureState } from '../eviction/eviction-manager.ts'
@@ -25,7 +25,7 @@ const automaticTaints = /^node\.kubernetes\.io\/(not-ready|unreachable|network-u
 /** Why the scheduler avoids a Node, unless a user has asked for that. Pure. */
 export function obstacleOf(node: Node | undefined): string | undefined {
   if (node === undefined) return 'it is not registered'
-  const taint = node.spec?.taints?.find(({ key }) => automaticTaints.test(key))
+  const taint = node.spec.taints?.find(({ key }) => automaticTaints.test(key))
   return taint && `it has the taint ${taint.key}`
 }
 

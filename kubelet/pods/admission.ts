@@ -43,10 +43,10 @@ export interface AdmissionInput {
 /** Returns undefined if the pod is admitted. */
 export function admitPod(input: AdmissionInput): Rejection | undefined {
   const { pod, nodeName, node, others } = input
-  if (pod.spec?.nodeName !== nodeName) {
+  if (pod.spec.nodeName !== nodeName) {
     return {
       reason: 'NodeName',
-      message: `it is bound to ${pod.spec?.nodeName}, not to ${nodeName}`,
+      message: `it is bound to ${pod.spec.nodeName}, not to ${nodeName}`,
     }
   }
   const os = pod.spec.os?.name ?? 'linux'
@@ -74,7 +74,7 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
  * Under memory pressure, BestEffort pods are rejected. Under any other pressure, all non-critical pods are.
  */
 function pressureProblem({ pod, pressures }: AdmissionInput): Rejection | undefined {
-  const { tolerations = [] } = pod.spec ?? {}
+  const { tolerations = [] } = pod.spec
   if (pressures.size === 0 || isCriticalPod(pod)) return undefined
   const isMemoryOnly = pressures.size === 1 && pressures.has('Memory')
   const taint = { key: 'node.kubernetes.io/memory-pressure', effect: 'NoSchedule' }
@@ -87,7 +87,7 @@ function pressureProblem({ pod, pressures }: AdmissionInput): Rejection | undefi
 /** A pod that requests a profile must not run unconfined. */
 function appArmorProblem({ pod, hasAppArmor }: AdmissionInput): Rejection | undefined {
   const { spec } = pod
-  const needsAppArmor = [spec, ...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].some((one) => {
+  const needsAppArmor = [spec, ...(spec.initContainers ?? []), ...spec.containers].some((one) => {
     const type = one?.securityContext?.appArmorProfile?.type
     return type !== undefined && type !== 'Unconfined'
   })
@@ -130,7 +130,7 @@ function securityContextProblem({
 }: AdmissionInput): Rejection | undefined {
   const sysctl = forbiddenSysctl(pod.spec, allowedUnsafeSysctls)
   if (sysctl !== undefined) return { reason: 'SysctlForbidden', message: `forbidden sysctl: ${sysctl}` }
-  const isStrict = pod.spec?.securityContext?.supplementalGroupsPolicy === 'Strict'
+  const isStrict = pod.spec.securityContext.supplementalGroupsPolicy === 'Strict'
   if (!isStrict || node?.status?.features?.supplementalGroupsPolicy !== false) return undefined
   return {
     reason: 'SupplementalGroupsPolicyNotSupported',
@@ -145,12 +145,12 @@ interface HostPort {
 }
 
 function portsOf(pod: Pod): readonly HostPort[] {
-  const { containers = [], initContainers = [] } = pod.spec ?? {}
+  const { containers, initContainers = [] } = pod.spec
   return [...initContainers.filter(isSidecar), ...containers].flatMap((container) =>
     (container.ports ?? [])
       .filter((port) => port.hostPort)
       .map(({ protocol, hostPort, hostIP }) => ({
-        key: `${protocol ?? 'TCP'}/${hostPort}`,
+        key: `${protocol}/${hostPort}`,
         ip: hostIP === '0.0.0.0' ? '' : (hostIP ?? ''),
       })),
   )

@@ -23,7 +23,7 @@ t.test('a pod is limited when each of its containers is', async (t) => {
   const limits = { cpu: '250m', memory: '64Mi' }
   t.match(podGroup(podWith({ limits }, { limits }), undefined), {
     path: 'kubepods/poduid-web',
-    resources: { cpuShares: 2, cpuQuotaUs: 50_000, memoryLimitBytes: 128 * 1024 ** 2 },
+    resources: { cpuShares: 512, cpuQuotaUs: 50_000, memoryLimitBytes: 128 * 1024 ** 2 },
   })
   t.same(Object.keys(podGroup(podWith({ limits }, {}), undefined).resources), ['cpuShares', 'cpuPeriodUs'])
 })

@@ -59,9 +59,9 @@ export function podGroup(
 ): ControlGroup {
   const limits = podLimits(pod)
   const limitOf = (name: 'cpu' | 'memory') => {
-    const all = [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])]
+    const all = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])]
     const isLimited =
-      pod.spec?.resources?.limits?.[name] !== undefined ||
+      pod.spec.resources?.limits?.[name] !== undefined ||
       all.every(({ resources }) => parseQuantity(resources?.limits?.[name] ?? 0).nano > 0n)
     return isLimited ? limits.get(name) : undefined
   }

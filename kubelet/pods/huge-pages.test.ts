@@ -17,7 +17,7 @@ t.test('huge pages are advertised and subtracted from allocatable memory', async
   for (const name of ['first', 'second'])
     await node.create(name, { containers: [requesting({ 'hugepages-2Mi': '600Mi' })] })
   await node.run(1000)
-  t.has(node.api.get(nodes, undefined, 'n1')?.status?.allocatable, {
+  t.has(node.api.get(nodes, undefined, 'n1')?.status.allocatable, {
     'hugepages-2Mi': '1Gi',
     'hugepages-1Gi': '1Gi',
     memory: '6Gi',

@@ -63,7 +63,7 @@ export function resizeEvents(
   const [wasPending, pending] = both('PodResizePending')
   const [wasActive, active] = both('PodResizeInProgress')
   const eventOf = (type: 'Normal' | 'Warning', stage = '', error?: string) => {
-    const containers = pod.spec?.containers.map(({ name, resources }) => ({ name, resources }))
+    const containers = pod.spec.containers.map(({ name, resources }) => ({ name, resources }))
     const summary = JSON.stringify({ containers, generation: pod.metadata.generation, error })
     return [[type, `Resize${stage}`, `Pod resize ${stage.toLowerCase()}: ${summary}`]] as const
   }

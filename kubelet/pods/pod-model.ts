@@ -95,7 +95,7 @@ const criticalPriority = 2_000_000_000
 
 /** Critical pods are admitted under node pressure and are never evicted because of it. */
 export function isCriticalPod(pod: Pod): boolean {
-  return isStaticPod(pod) || (pod.spec?.priority ?? 0) >= criticalPriority
+  return isStaticPod(pod) || (pod.spec.priority ?? 0) >= criticalPriority
 }
 
 export function deadlineMsOf({ startedAtMs, graceSeconds }: Termination): number {
@@ -146,7 +146,7 @@ export function shouldRestart(
 ): boolean {
   if (kind === 'ephemeral') return false
   if (kind === 'init' && isSidecar(container)) return true
-  const policy = pod.spec?.restartPolicy ?? 'Always'
+  const policy = pod.spec.restartPolicy
   return restartsAfter(container, kind === 'init' && policy === 'Always' ? 'OnFailure' : policy, exitCode)
 }
 
@@ -180,15 +180,15 @@ export function isIdle(observed: PodObservation): boolean {
 }
 
 export function initContainersOf(pod: Pod): readonly Container[] {
-  return pod.spec?.initContainers ?? []
+  return pod.spec.initContainers ?? []
 }
 
 export function mainContainersOf(pod: Pod): readonly Container[] {
-  return pod.spec?.containers ?? []
+  return pod.spec.containers
 }
 
 export function ephemeralContainersOf(pod: Pod): readonly EphemeralContainer[] {
-  return pod.spec?.ephemeralContainers ?? []
+  return pod.spec.ephemeralContainers ?? []
 }
 
 export function allContainersOf(pod: Pod): readonly Container[] {

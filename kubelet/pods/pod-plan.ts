@@ -105,7 +105,7 @@ export function isPodDone(pod: Pod, observed: PodObservation): boolean {
 }
 
 export function graceSecondsOf(pod: Pod): number {
-  return pod.spec?.terminationGracePeriodSeconds ?? 30
+  return pod.spec.terminationGracePeriodSeconds
 }
 
 /** Collects the actions of one pass. */

@@ -126,7 +126,7 @@ function byName(a: { readonly name: string }, b: { readonly name: string }): num
 
 function podIpOf({ pod, observed, previous, hostIP }: PodStatusInput): string {
   if (observed.sandbox === undefined) return previous?.podIP ?? ''
-  return pod.spec?.hostNetwork === true ? hostIP : observed.sandbox.ip
+  return pod.spec.hostNetwork === true ? hostIP : observed.sandbox.ip
 }
 
 /** The primary IP, followed by the secondary one on a dual-stack node. */
@@ -135,7 +135,7 @@ function podIpsOf(
   ip: string,
 ): readonly { readonly ip: string }[] {
   if (observed.sandbox === undefined) return previous?.podIPs ?? [{ ip }]
-  const other = pod.spec?.hostNetwork === true ? otherHostIP : observed.sandbox.otherIp
+  const other = pod.spec.hostNetwork === true ? otherHostIP : observed.sandbox.otherIp
   return other === undefined ? [{ ip }] : [{ ip }, { ip: other }]
 }
 
@@ -294,7 +294,7 @@ function containersReadyOf({ pod, observed, phase }: WithPhase): PodCondition {
 
 function readyOf({ pod, phase }: WithPhase, containersReady: PodCondition): PodCondition {
   if (containersReady.status !== 'True') return { ...containersReady, type: 'Ready' }
-  const gates = pod.spec?.readinessGates ?? []
+  const gates = pod.spec.readinessGates ?? []
   const missing = gates
     .map(({ conditionType }) => {
       const status = findCondition(pod.status?.conditions, conditionType)?.status

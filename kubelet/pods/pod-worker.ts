@@ -302,7 +302,7 @@ export class PodWorker {
 
   /** The time until `activeDeadlineSeconds` ends the pod. Infinity if it never will. */
   #untilDeadlineMs(containers: readonly ContainerRecord[]): number {
-    const seconds = this.#pod.spec?.activeDeadlineSeconds
+    const seconds = this.#pod.spec.activeDeadlineSeconds
     const startMs = parseTime(this.#status?.startTime ?? '')
     if (seconds === undefined || startMs === undefined || this.#hasTermination) return Infinity
     const deadlineMs = startMs + seconds * 1000
@@ -326,7 +326,7 @@ export class PodWorker {
   /** Applies a change of the pod-level resources, which containers without limits of their own inherit. */
   async #resizePod(records: readonly ContainerRecord[]): Promise<void> {
     const pod = this.#pod
-    const wanted = pod.spec?.resources
+    const wanted = pod.spec.resources
     this.#podResizeError = undefined
     if (!this.sandbox?.isReady || this.#hasTermination || deepEqual(wanted, this.#podResources)) return
     const { host, config, nodeMemoryBytes, events } = this.#context
@@ -412,9 +412,9 @@ export class PodWorker {
       const sandbox = await this.#context.metrics.runtime('run_podsandbox', () =>
         host.network.setUp(sandboxRequestOf(this.#pod, config, { id, runtimeHandler })),
       )
-      const policy = spec?.dnsPolicy
+      const policy = spec.dnsPolicy
       const wantsClusterDns =
-        policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && !spec?.hostNetwork)
+        policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && !spec.hostNetwork)
       if (wantsClusterDns && !config.clusterDns?.length && !this.#context.isSimulated) {
         const message =
           "the kubelet has no --cluster-dns, so the pod uses the node's DNS servers and cannot resolve Services"
@@ -439,7 +439,7 @@ export class PodWorker {
   /** CRI requires a runtime to refuse a group without a user. Earlier releases ran such pods. */
   #checkSandboxUser(): void {
     const { features, events, isSimulated } = this.#context
-    const { runAsUser, runAsGroup } = this.#pod.spec?.securityContext ?? {}
+    const { runAsUser, runAsGroup } = this.#pod.spec.securityContext
     if (isSimulated || runAsGroup === undefined || runAsUser !== undefined) return
     const message = `user group "${runAsGroup}" is specified without user; set the pod's runAsUser`
     if (!features.isLenient) throw new Error(message)

@@ -1,5 +1,10 @@
-/** A pod on this node. It always has a name and a uid, but a static pod has no resourceVersion. */
-import type { Identified } from '../../lib/api/persisted.ts'
-import type * as api from '../../lib/api/types.ts'
+/**
+ * A pod on this node. It has its defaults and is valid, but a static pod has no resourceVersion or status.
+ */
+import type * as persisted from '../../lib/api/persisted.ts'
+import type { ObjectMeta, PodStatus } from '../../lib/api/types.ts'
 
-export type Pod = Identified<api.Pod>
+export interface Pod extends Omit<persisted.Pod, 'metadata' | 'status'> {
+  readonly metadata: ObjectMeta & Pick<persisted.NamespacedMeta, 'name' | 'namespace' | 'uid'>
+  readonly status?: PodStatus | undefined
+}

@@ -16,6 +16,7 @@ import {
   parseQuantity,
   zeroQuantity,
 } from '../../lib/api/meta/quantity.ts'
+import type { PersistedContainer } from '../../lib/api/persisted.ts'
 import type { Container, PodStatus } from '../../lib/api/types.ts'
 import { type AdmissionInput, type Rejection, checkResources } from './admission.ts'
 import type { Pod } from './pod.ts'
@@ -57,8 +58,8 @@ export function admitResize(
 
 function withResourcesOf(pod: Pod, from: Pod): Pod {
   const { spec } = pod
-  if (spec === undefined) return pod
-  const keep = (own: readonly Container[], others: readonly Container[] = []) =>
+
+  const keep = (own: readonly PersistedContainer[], others: readonly Container[] = []) =>
     own.map((container) => {
       const before = others.find(({ name }) => name === container.name)
       return before === undefined ? container : { ...container, resources: before.resources }
@@ -68,11 +69,11 @@ function withResourcesOf(pod: Pod, from: Pod): Pod {
     ...pod,
     spec: {
       ...spec,
-      ...((spec.resources ?? from.spec?.resources) && { resources: from.spec?.resources }),
-      containers: keep(spec.containers, from.spec?.containers),
+      ...((spec.resources ?? from.spec.resources) && { resources: from.spec.resources }),
+      containers: keep(spec.containers, from.spec.containers),
       ...(initContainers === undefined
         ? {}
-        : { initContainers: keep(initContainers, from.spec?.initContainers) }),
+        : { initContainers: keep(initContainers, from.spec.initContainers) }),
     },
   }
 }
@@ -97,7 +98,7 @@ export function resizeOf(
     (name) =>
       podLimits !== undefined &&
       limits?.[name] === undefined &&
-      !isSameAmount(podLimits[name], pod.spec?.resources?.limits?.[name]),
+      !isSameAmount(podLimits[name], pod.spec.resources?.limits?.[name]),
   )
   const policies = container.resizePolicy ?? []
   const mustRestart = [...changed, ...inherited].some((name) =>

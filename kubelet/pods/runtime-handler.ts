@@ -15,11 +15,11 @@ export async function runtimeHandlerOf(
   { spec }: Pick<Pod, 'spec'>,
   signal: AbortSignal,
 ): Promise<string> {
-  if (spec?.hostUsers === false && !hasFeature(await host.runtime.info(), 'userNamespaces'))
+  if (spec.hostUsers === false && !hasFeature(await host.runtime.info(), 'userNamespaces'))
     throw new Error(
       'this node does not support hostUsers: false, which needs the built-in runtime, root and Linux 6.3',
     )
-  if (!spec?.runtimeClassName) return ''
+  if (!spec.runtimeClassName) return ''
   const { handler } = await client.resource(runtimeClasses).get(spec.runtimeClassName, { signal })
   const { handlers } = await host.runtime.info()
   // A runtime that does not list its handlers rejects an unknown one when the sandbox is created.

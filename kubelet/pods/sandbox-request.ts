@@ -16,17 +16,17 @@ export function sandboxRequestOf(
   return {
     ...chosen,
     podUid: metadata.uid,
-    podNamespace: metadata.namespace ?? '',
+    podNamespace: metadata.namespace,
     podName: metadata.name,
-    usesHostNetwork: spec?.hostNetwork === true,
-    usesHostIpc: spec?.hostIPC === true,
-    usesHostPid: spec?.hostPID === true,
-    hasUserNamespace: spec?.hostUsers === false,
+    usesHostNetwork: spec.hostNetwork === true,
+    usesHostIpc: spec.hostIPC === true,
+    usesHostPid: spec.hostPID === true,
+    hasUserNamespace: spec.hostUsers === false,
     hostPorts: hostPortsOf(pod),
     hostname: utsHostnameOf(pod, hostnameOf(pod, nodeName), clusterDomain),
     cgroupParent: podGroupPath(pod),
     sysctls: sysctlsOf(pod),
-    sharesPids: spec?.shareProcessNamespace === true,
+    sharesPids: spec.shareProcessNamespace === true,
     isPrivileged: allContainersOf(pod).some(({ securityContext }) => securityContext?.privileged === true),
   }
 }
@@ -39,20 +39,20 @@ const networkSysctls = {
 
 export function sysctlsOf({ spec }: Pod): Readonly<Record<string, string>> {
   return {
-    ...(spec?.hostNetwork === true ? {} : networkSysctls),
-    ...Object.fromEntries((spec?.securityContext?.sysctls ?? []).map(({ name, value }) => [name, value])),
+    ...(spec.hostNetwork === true ? {} : networkSysctls),
+    ...Object.fromEntries((spec.securityContext.sysctls ?? []).map(({ name, value }) => [name, value])),
   }
 }
 
 function hostPortsOf(pod: Pod): SandboxRequest['hostPorts'] {
-  if (pod.spec?.hostNetwork === true) return []
-  return (pod.spec?.containers ?? []).flatMap((container) =>
+  if (pod.spec.hostNetwork === true) return []
+  return pod.spec.containers.flatMap((container) =>
     (container.ports ?? [])
       .filter((port) => port.hostPort)
       .map((port) => ({
         hostPort: port.hostPort ?? 0,
         containerPort: port.containerPort,
-        protocol: (port.protocol ?? 'TCP').toLowerCase(),
+        protocol: port.protocol.toLowerCase(),
         hostIP: port.hostIP ?? '',
       })),
   )

@@ -47,10 +47,10 @@ t.test("another writer's concurrent changes are preserved", async (t) => {
   await world.run(100)
   const { status } = await client.get('web')
   t.same(
-    status?.conditions?.map(({ type }) => type),
+    status.conditions?.map(({ type }) => type),
     ['Ready', 'PodScheduled'],
   )
-  t.equal(status?.phase, 'Running')
+  t.equal(status.phase, 'Running')
 })
 
 t.test('writes are retried until the apiserver is reachable, with the newest status', async (t) => {
@@ -61,7 +61,7 @@ t.test('writes are retried until the apiserver is reachable, with the newest sta
   manager.set(pod, { phase: 'Failed' }, false)
   api.isDown = false
   await world.run(6000)
-  t.equal((await client.get('web')).status?.phase, 'Failed')
+  t.equal((await client.get('web')).status.phase, 'Failed')
 })
 
 t.test('a denied write is retried soon, because the authorizer may be behind', async (t) => {
@@ -74,7 +74,7 @@ t.test('a denied write is retried soon, because the authorizer may be behind', a
   }
   manager.set(pod, running, false)
   await world.run(1000)
-  t.equal((await client.get('web')).status?.phase, 'Running')
+  t.equal((await client.get('web')).status.phase, 'Running')
 })
 
 t.test('a pod that the apiserver no longer has gets no further request', async (t) => {
@@ -115,7 +115,7 @@ t.test('a new pod of the same name is left alone', async (t) => {
   await world.run(2000)
   const found = await client.get('web')
   t.equal(found.metadata.uid, 'another')
-  t.equal(found.status?.phase, undefined)
+  t.equal(found.status.phase, undefined)
 })
 
 t.test("the kubelet's conditions are replaced, and others are preserved", async (t) => {
@@ -141,7 +141,7 @@ t.test('pendingDelayMs delays only a Pending status', async (t) => {
     ['Running', true],
   ] as const) {
     const { world, manager, client, pod } = await setUp(3_000)
-    const isWritten = async () => (await client.get('web')).status?.message === 'new'
+    const isWritten = async () => (await client.get('web')).status.message === 'new'
     manager.set(pod, { phase, message: 'new' }, false)
     await world.run(100)
     t.equal(await isWritten(), writtenAtOnce)

@@ -211,7 +211,7 @@ function devices(node: RealNode): void {
     await plugin.register()
     await node.until(
       'the node to offer the devices',
-      async () => (await node.api.client.resource(nodes).get('n1')).status?.allocatable?.[dongles] === '3',
+      async () => (await node.api.client.resource(nodes).get('n1')).status.allocatable?.[dongles] === '3',
     )
     const claim: PersistentVolumeClaim = {
       apiVersion: 'v1',

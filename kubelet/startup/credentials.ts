@@ -170,10 +170,10 @@ async function requestCertificate(
   while (clock.monotonicMs() < deadlineMs) {
     await sleep(clock, pollMs, signal)
     const { status } = await requests.get(metadata.name, { signal })
-    const refusal = status?.conditions?.find(({ type }) => type === 'Denied' || type === 'Failed')
+    const refusal = status.conditions?.find(({ type }) => type === 'Denied' || type === 'Failed')
     if (refusal !== undefined)
       throw new Error(`CSR ${metadata.name}: ${refusal.type}: ${refusal.message ?? ''}`)
-    if (!status?.certificate) continue
+    if (!status.certificate) continue
     const certificate = atob(status.certificate)
     files.makeDirectory(`${flags.rootDir}/pki`, { mode: 0o711 })
     files.write(pemPath(flags), `${certificate.trim()}\n${privateKey}`, { mode: 0o600 })

@@ -79,7 +79,7 @@ function recordOf(
   const runtimeId = end.containerID ?? status.containerID ?? ''
   const startedAtMs = parseTime(end.startedAt ?? state.running?.startedAt ?? '') ?? wallMs
   return {
-    ...{ podUid: metadata.uid, podNamespace: metadata.namespace ?? '', podName: metadata.name },
+    ...{ podUid: metadata.uid, podNamespace: metadata.namespace, podName: metadata.name },
     ...{ containerName: status.name, kind, attempt: status.restartCount - age },
     ...{ id: runtimeId.replace(/^.*\/\//, ''), runtimeId, sandboxId: 'lost', specHash: '' },
     ...{ image: status.image, imageId: status.imageID, createdAtMs: startedAtMs, startedAtMs },

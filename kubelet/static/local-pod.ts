@@ -3,6 +3,8 @@
  * Source: kubelet `config/common.go` (applyDefaults), `pod/mirror_client.go`.
  */
 import { mirrorAnnotation } from '../../lib/api/core/pod-conditions.ts'
+import { setPodSpecDefaults } from '../../lib/api/core/pod-spec-defaults.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
 import type * as api from '../../lib/api/types.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
@@ -20,10 +22,7 @@ export interface PodOrigin {
 /** Binds the pod to this node. The uid is a hash of its content, so any change yields a new pod. */
 export function localPodOf(
   crypto: Pick<Crypto, 'digest'>,
-  {
-    metadata,
-    spec,
-  }: { readonly metadata: api.ObjectMeta & { readonly name: string }; readonly spec: api.PodSpec },
+  { metadata, spec }: { readonly metadata: Omit<Pod['metadata'], 'uid'>; readonly spec: api.PodSpec },
   { nodeName, path }: PodOrigin,
 ): Pod {
   const { name, namespace, labels = {} } = metadata
@@ -39,7 +38,7 @@ export function localPodOf(
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: { name, namespace, uid, labels, annotations },
-    spec: { ...spec, nodeName, tolerations },
+    spec: trusted(setPodSpecDefaults({ ...spec, nodeName, tolerations })),
   }
 }
 

@@ -118,7 +118,7 @@ t.test('host processes are mirrored with their state, and never started as conta
       items.map(({ metadata }) => metadata.name),
       ['store-m1'],
     )
-    t.match(items[0]?.status?.containerStatuses, [{ ready: isReady, restartCount: 2 }])
+    t.match(items[0]?.status.containerStatuses, [{ ready: isReady, restartCount: 2 }])
   }
   t.same(await node.running(), [])
 })

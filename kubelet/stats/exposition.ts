@@ -192,5 +192,5 @@ function usagesOf(containers: readonly Row<ContainerUsage>[]): readonly Row<Usag
 }
 
 export function podLabels({ metadata }: Pod): Labels {
-  return { namespace: metadata.namespace ?? '', pod: metadata.name }
+  return { namespace: metadata.namespace, pod: metadata.name }
 }

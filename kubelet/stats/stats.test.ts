@@ -1,4 +1,5 @@
 import t from 'tap'
+import { podOf } from '../testing/pod-fixtures.ts'
 import { cadvisorMetrics, resourceMetrics } from './exposition.ts'
 import { CpuRates } from './stats.ts'
 import { type PodUsage, summaryOf, type Usage } from './summary.ts'
@@ -15,7 +16,7 @@ const usage: Usage = {
 const container = { image: 'web:1', startedAtMs: atMs, usage }
 const pods: readonly PodUsage[] = [
   {
-    pod: { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'web', namespace: 'default', uid: 'u' } },
+    pod: { ...podOf({ containers: [] }), metadata: { name: 'web', namespace: 'default', uid: 'u' } },
     containers: [
       { ...container, name: 'a', id: 'ida' },
       { ...container, name: 'b', id: 'idb' },

@@ -153,10 +153,10 @@ export class Stats {
 
   async #volumes(pod: Pod): Promise<readonly VolumeUsage[]> {
     const { host, platform } = this.#context
-    const { namespace = '' } = pod.metadata
+    const { namespace } = pod.metadata
     const time = formatTime(platform.clock.wallMs())
     const volumes: VolumeUsage[] = []
-    for (const volume of pod.spec?.volumes ?? []) {
+    for (const volume of pod.spec.volumes ?? []) {
       const name = claimNameOf(pod, volume)
       if (name === undefined) continue
       const stats = await host.volumes.filesystemStats?.(pod.metadata.uid, volume.name)

@@ -111,7 +111,7 @@ export function summaryOf(node: NodeUsage, pods: readonly PodUsage[]): object {
       fs: { time: formatTime(usage.atMs), ...disk, usedBytes: disk.capacityBytes - disk.availableBytes },
     },
     pods: pods.map(({ pod, containers, volumes = [] }) => {
-      const { name, namespace = '', uid } = pod.metadata
+      const { name, namespace, uid } = pod.metadata
       const total = totalOf(containers)
       return {
         podRef: { name, namespace, uid },

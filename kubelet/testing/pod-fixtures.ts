@@ -1,5 +1,7 @@
 /** Small pods, records and observations for the kubelet's tests. */
+import { persisted } from '../../lib/api/testing/persisted-meta.ts'
 import type { Container, PodSpec } from '../../lib/api/types.ts'
+import type * as api from '../../lib/api/types.ts'
 import type { Sandbox } from '../network/pod-network.ts'
 import type { PodObservation } from '../pods/pod-model.ts'
 import type { Pod } from '../pods/pod.ts'
@@ -9,12 +11,12 @@ import { containerSpecHash } from '../containers/spec-hash.ts'
 export const nowMs = 1_767_225_600_000
 
 export function podOf(spec: Partial<PodSpec> = {}, name = 'web'): Pod {
-  return {
+  return persisted<api.Pod>({
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: { name, namespace: 'default', uid: `uid-${name}`, resourceVersion: '1' },
     spec: { nodeName: 'n1', containers: [containerOf('c')], ...spec },
-  }
+  })
 }
 
 export function containerOf(name: string, more: Partial<Container> = {}): Container {

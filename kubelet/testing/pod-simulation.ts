@@ -193,7 +193,7 @@ export class PodSimulation {
       )
     }
     if (type === 'main') {
-      for (const init of this.#pod.spec?.initContainers ?? []) {
+      for (const init of this.#pod.spec.initContainers ?? []) {
         const record = this.#records.find(
           (one) => one.containerName === init.name && one.sandboxId === this.#sandbox?.id,
         )
@@ -277,7 +277,7 @@ export class PodSimulation {
     }
     assert(observe(this.#state).termination === undefined, 'a deleted pod does not terminate')
     const waitsForInit = alive.some((record) => record.kind === 'init')
-    for (const container of this.#pod.spec?.containers ?? []) {
+    for (const container of this.#pod.spec.containers) {
       const records = this.#records
         .filter((one) => one.containerName === container.name)
         .sort((a, b) => b.attempt - a.attempt)

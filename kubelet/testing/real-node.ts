@@ -94,8 +94,8 @@ export class RealNode<Host extends NodeHost = NodeHost> {
     }
     const statuses = (await this.pods.list()).items.map(({ metadata, status }) => [
       metadata.name,
-      status?.reason,
-      status?.containerStatuses?.map(({ state }) => state),
+      status.reason,
+      status.containerStatuses?.map(({ state }) => state),
     ])
     throw new Error(`timed out waiting for ${what}: ${JSON.stringify(statuses)}`)
   }

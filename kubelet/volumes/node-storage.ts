@@ -16,8 +16,8 @@ import {
   requestedStorage,
 } from '../../lib/api/core/volume-binding.ts'
 import { claimNameOf, foreignClaimProblem } from '../../lib/api/core/volume-claims.ts'
-import type { PersistentVolume } from '../../lib/api/persisted.ts'
-import type { CSIVolumeSource, PersistentVolumeClaim, Volume } from '../../lib/api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
+import type { CSIVolumeSource, Volume } from '../../lib/api/types.ts'
 import { formatQuantity, quantityOf, toWhole } from '../../lib/api/meta/quantity.ts'
 import { type AnyCsiCall, localPathDriver } from '../../lib/api/storage/csi-calls.ts'
 import type { ApiClient } from '../../lib/client/index.ts'
@@ -109,7 +109,7 @@ export class NodeStorage {
     if (!isMounted && deletionTimestamp !== undefined)
       throw new VolumeError(`can't start pod because PVC ${namespace}/${name} is being deleted`)
     const bound = await this.#volumeOf(claim, signal)
-    const { csi, ...spec } = bound.spec ?? {}
+    const { csi, ...spec } = bound.spec
     const isBlock = spec.volumeMode === 'Block'
     checkUse(pod, volume.name, isBlock)
     if (csi !== undefined) {
@@ -196,9 +196,9 @@ export class NodeStorage {
 
   async #volumeOf(claim: PersistentVolumeClaim, signal: AbortSignal): Promise<PersistentVolume> {
     const { client, nodeName } = this.#options
-    const name = claim.spec?.volumeName ?? ''
+    const name = claim.spec.volumeName ?? ''
     const volume = await client.resource(persistentVolumes).get(name, { signal })
-    const { claimRef, nodeAffinity } = volume.spec ?? {}
+    const { claimRef, nodeAffinity } = volume.spec
     if (claimRef?.uid !== claim.metadata.uid)
       throw new VolumeError(
         `PersistentVolume "${name}" is bound to a claim other than "${claim.metadata.name}"`,
@@ -211,7 +211,7 @@ export class NodeStorage {
     return volume
   }
 
-  async #pathOf({ metadata, spec = {} }: PersistentVolume): Promise<string> {
+  async #pathOf({ metadata, spec }: PersistentVolume): Promise<string> {
     const { volumes, host } = this.#options
     const device = spec.volumeMode === 'Block' ? 'BlockDevice' : undefined
     if ((spec.hostPath ?? spec.local) !== undefined && (spec.mountOptions ?? []).length > 0)
@@ -240,7 +240,7 @@ export class NodeStorage {
   }
 
   async #applyFsGroup(pod: Pod, path: string): Promise<void> {
-    const { fsGroup, fsGroupChangePolicy } = pod.spec?.securityContext ?? {}
+    const { fsGroup, fsGroupChangePolicy } = pod.spec.securityContext
     const { host } = this.#options
     if (fsGroup === undefined) return
     if (fsGroupChangePolicy === 'OnRootMismatch' && host.hasFsGroup(path, fsGroup)) return

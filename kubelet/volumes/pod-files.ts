@@ -7,9 +7,9 @@ import type { Pod } from '../pods/pod.ts'
 
 /** At most 63 characters, not ending in `-` or `.`. */
 export function hostnameOf(pod: Pod, nodeName: string): string {
-  if (pod.spec?.hostNetwork === true) return nodeName
-  if (pod.spec?.hostnameOverride) return pod.spec.hostnameOverride
-  const wanted = pod.spec?.hostname || pod.metadata.name || 'pod'
+  if (pod.spec.hostNetwork === true) return nodeName
+  if (pod.spec.hostnameOverride) return pod.spec.hostnameOverride
+  const wanted = pod.spec.hostname || pod.metadata.name || 'pod'
   return wanted.slice(0, 63).replace(/[-.]+$/, '')
 }
 
@@ -21,7 +21,7 @@ const hostnameLengthMax = 64
  */
 export function utsHostnameOf(pod: Pod, hostname: string, clusterDomain: string): string {
   const domain = domainOf(pod, clusterDomain)
-  if (pod.spec?.setHostnameAsFQDN !== true || pod.spec.hostNetwork || domain === '') return hostname
+  if (pod.spec.setHostnameAsFQDN !== true || pod.spec.hostNetwork || domain === '') return hostname
   const full = `${hostname}.${domain}`
   if (full.length <= hostnameLengthMax) return full
   throw new Error(
@@ -31,8 +31,8 @@ export function utsHostnameOf(pod: Pod, hostname: string, clusterDomain: string)
 
 /** Pods with a subdomain have a name in the cluster's DNS. */
 function domainOf(pod: Pod, clusterDomain: string): string {
-  const subdomain = pod.spec?.subdomain
-  return subdomain && !pod.spec?.hostnameOverride
+  const subdomain = pod.spec.subdomain
+  return subdomain && !pod.spec.hostnameOverride
     ? `${subdomain}.${pod.metadata.namespace}.svc.${clusterDomain}`
     : ''
 }
@@ -47,11 +47,11 @@ export function hostsFile(options: {
   readonly nodeText: string
 }): string {
   const { pod, podIP, hostname, nodeText } = options
-  const aliases = (pod.spec?.hostAliases ?? []).map(
+  const aliases = (pod.spec.hostAliases ?? []).map(
     (alias) => `${alias.ip}\t${(alias.hostnames ?? []).join('\t')}`,
   )
   const lines =
-    pod.spec?.hostNetwork === true
+    pod.spec.hostNetwork === true
       ? [
           '# Kubernetes-managed hosts file (host network).',
           nodeText.trimEnd(),
@@ -96,14 +96,14 @@ export interface ResolvConfOptions {
  */
 export function resolvConf(options: ResolvConfOptions): string {
   const { pod, clusterDns, clusterDomain } = options
-  const policy = pod.spec?.dnsPolicy ?? 'ClusterFirst'
+  const policy = pod.spec.dnsPolicy
   const isCluster =
     clusterDns.length > 0 &&
-    (policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && pod.spec?.hostNetwork !== true))
+    (policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && pod.spec.hostNetwork !== true))
   const found = parse(options.nodeText)
   const reachable = found.servers.filter((server) => !isLoopback(server))
   const node = { ...found, servers: reachable.length > 0 ? reachable : clusterDns }
-  const namespace = pod.metadata.namespace ?? 'default'
+  const namespace = pod.metadata.namespace
   const base =
     policy === 'None'
       ? { servers: [], searches: [], settings: [] }
@@ -119,7 +119,7 @@ export function resolvConf(options: ResolvConfOptions): string {
             settings: ['ndots:5'],
           }
         : node
-  const own = pod.spec?.dnsConfig
+  const own = pod.spec.dnsConfig
   const limited = (what: string, lengthMax: number, items: readonly string[]): readonly string[] => {
     const all = isCluster || own ? [...new Set(items)] : items
     const kept = all.slice(0, lengthMax)

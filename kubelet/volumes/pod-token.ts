@@ -28,7 +28,7 @@ export async function requestPodToken(
     },
   }
   const accounts = client.resource(serviceAccounts, metadata.namespace)
-  const response = await accounts.createSubresource(spec?.serviceAccountName || 'default', 'token', body, {
+  const response = await accounts.createSubresource(spec.serviceAccountName || 'default', 'token', body, {
     signal,
   })
   const { token, expirationTimestamp = '' } = trusted<{ status?: Partial<PodToken> }>(response).status ?? {}

@@ -203,7 +203,7 @@ export class PodVolumes {
   /** Resolves a container's raw block volumes. Call `refresh` first. @throws ContainerConfigError */
   devicesOf(container: Container): readonly ContainerDevice[] {
     return (container.volumeDevices ?? []).map(({ name, devicePath }) => {
-      const volume = this.#pod.spec?.volumes?.find((one) => one.name === name)
+      const volume = this.#pod.spec.volumes?.find((one) => one.name === name)
       const hostPath = this.#paths.get(name)
       if (hostPath === undefined || (volume?.persistentVolumeClaim ?? volume?.ephemeral) === undefined)
         throw new ContainerConfigError(
@@ -219,7 +219,7 @@ export class PodVolumes {
 
   /** An image volume is pulled and mounted with the first container that uses it. */
   async #mountImage(name: string): Promise<string | undefined> {
-    const reference = this.#pod.spec?.volumes?.find((one) => one.name === name)?.image?.reference
+    const reference = this.#pod.spec.volumes?.find((one) => one.name === name)?.image?.reference
     if (reference === undefined) return undefined
     const image = await this.#images.find(reference)
     if (image === undefined)
@@ -243,7 +243,7 @@ export class PodVolumes {
   }
 
   #isReadOnlyVolume(name: string): boolean {
-    const volume = this.#pod.spec?.volumes?.find((one) => one.name === name)
+    const volume = this.#pod.spec.volumes?.find((one) => one.name === name)
     if (volume?.persistentVolumeClaim?.readOnly === true) return true
     return (
       volume !== undefined &&
@@ -254,7 +254,7 @@ export class PodVolumes {
 
   async #make(volume: Volume, facts: PodFacts, signal: AbortSignal): Promise<string> {
     const podUid = this.#pod.metadata.uid
-    const fsGroup = this.#pod.spec?.securityContext?.fsGroup
+    const fsGroup = this.#pod.spec.securityContext.fsGroup
     if (volume.emptyDir !== undefined) {
       const { medium = '', sizeLimit } = volume.emptyDir
       const huge = medium.startsWith('HugePages') ? hugePageVolumeOf(this.#pod, medium) : undefined
@@ -343,7 +343,7 @@ function refreshedVolumesOf(pod: Pod): readonly Volume[] {
     ...volumeMounts,
     ...volumeDevices,
   ])
-  return (pod.spec?.volumes ?? []).filter(
+  return (pod.spec.volumes ?? []).filter(
     (volume) => !volume.image && used.some(({ name }) => name === volume.name),
   )
 }

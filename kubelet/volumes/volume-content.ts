@@ -69,7 +69,7 @@ function projectedFiles(
     const { audience, expirationSeconds, path } = serviceAccountToken
     const uid = commonUserOf(sources.pod)
     // The token is private if ownership can grant every container access. fsGroup later adds group read.
-    const isPrivate = uid !== undefined || sources.pod.spec?.securityContext?.fsGroup !== undefined
+    const isPrivate = uid !== undefined || sources.pod.spec.securityContext.fsGroup !== undefined
     const token = sources.token(audience, expirationSeconds ?? 3600)
     return [{ ...file(path, token, isPrivate ? 0o600 : mode), uid }]
   }
@@ -81,7 +81,7 @@ function projectedFiles(
 /** The `runAsUser` that all init and app containers share, if any. Upstream: `FsUserFrom`. */
 function commonUserOf(pod: Pod): number | undefined {
   const [first, ...others] = [...initContainersOf(pod), ...mainContainersOf(pod)].map(
-    (container) => container.securityContext?.runAsUser ?? pod.spec?.securityContext?.runAsUser,
+    (container) => container.securityContext?.runAsUser ?? pod.spec.securityContext.runAsUser,
   )
   return others.every((uid) => uid === first) ? first : undefined
 }
@@ -142,7 +142,7 @@ function downwardFiles(
   sources: VolumeSources,
 ): readonly VolumeFile[] {
   const { pod, facts } = sources
-  const [first] = pod.spec?.containers ?? []
+  const [first] = pod.spec.containers
   return (items ?? []).map((item) => {
     const text =
       item.fieldRef !== undefined

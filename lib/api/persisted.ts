@@ -1,16 +1,32 @@
 /**
- * Types for objects that were read from the API server, which always sets a name, uid and resourceVersion.
- * Components import their kinds from here, and use `Unsaved` for an object that they have yet to create.
+ * Types for objects that were read from the API server. Their required and defaulted fields are present, so
+ * `deployment.spec.replicas` is a number. Components import their kinds from here. For an object that has yet
+ * to be created, or that has not been validated, they use the types of `types.ts`.
  */
+import type { PersistedKinds } from './generated/persisted.ts'
+import type { PersistedMeta } from './meta/persisted-meta.ts'
 import type * as api from './types.ts'
 
-export interface PersistedMeta extends api.ObjectMeta {
-  readonly name: string
-  readonly uid: string
-  readonly resourceVersion: string
-}
+export type * from './generated/persisted.ts'
+export type * from './meta/persisted-meta.ts'
 
-export type Persisted<T> = T & { readonly metadata: PersistedMeta }
+/** What the server returns for a `T`. A type that is not a built-in kind gains only its metadata. */
+export type Persisted<T> = T extends unknown
+  ? [GeneratedType<T>] extends [never]
+    ? T & { readonly metadata: PersistedMeta }
+    : GeneratedType<T> extends infer Generated extends T & { readonly metadata: PersistedMeta }
+      ? Generated
+      : never
+  : never
+
+type GeneratedType<T, Pair = PersistedKinds> = Pair extends readonly [infer Given, infer Generated]
+  ? IsSame<T, Given> extends true
+    ? Generated
+    : never
+  : never
+
+/** Assignability cannot tell kinds apart, because most of their fields are optional. This tests identity. */
+type IsSame<A, B> = (<X>() => X extends A ? 1 : 2) extends <X>() => X extends B ? 1 : 2 ? true : false
 
 /** An object whose name is known, whether or not it has been stored. */
 export type Named<T> = T & { readonly metadata: api.ObjectMeta & { readonly name: string } }
@@ -20,41 +36,11 @@ export type Identified<T> = T & {
   readonly metadata: api.ObjectMeta & { readonly name: string; readonly uid: string }
 }
 
-export type Unsaved<T> = Omit<T, 'metadata'> & { readonly metadata: api.ObjectMeta }
-
-export type CSIDriver = Persisted<api.CSIDriver>
-export type CSINode = Persisted<api.CSINode>
-export type CSIStorageCapacity = Persisted<api.CSIStorageCapacity>
-export type CertificateSigningRequest = Persisted<api.CertificateSigningRequest>
-export type ClusterRole = Persisted<api.ClusterRole>
-export type ConfigMap = Persisted<api.ConfigMap>
-export type ControllerRevision = Persisted<api.ControllerRevision>
-export type CronJob = Persisted<api.CronJob>
-export type CustomResourceDefinition = Persisted<api.CustomResourceDefinition>
-export type DaemonSet = Persisted<api.DaemonSet>
-export type Deployment = Persisted<api.Deployment>
-export type DeviceClass = Persisted<api.DeviceClass>
-export type EndpointSlice = Persisted<api.EndpointSlice>
-export type Endpoints = Persisted<api.Endpoints>
-export type HorizontalPodAutoscaler = Persisted<api.HorizontalPodAutoscaler>
-export type IPAddress = Persisted<api.IPAddress>
-export type Job = Persisted<api.Job>
-export type Namespace = Persisted<api.Namespace>
-export type Node = Persisted<api.Node>
-export type PersistentVolume = Persisted<api.PersistentVolume>
-export type PersistentVolumeClaim = Persisted<api.PersistentVolumeClaim>
-export type Pod = Persisted<api.Pod>
-export type PodDisruptionBudget = Persisted<api.PodDisruptionBudget>
-export type ReplicaSet = Persisted<api.ReplicaSet>
-export type ReplicationController = Persisted<api.ReplicationController>
-export type ResourceClaim = Persisted<api.ResourceV1ResourceClaim>
-export type ResourceQuota = Persisted<api.ResourceQuota>
-export type ResourceSlice = Persisted<api.ResourceSlice>
-export type Secret = Persisted<api.Secret>
-export type Service = Persisted<api.Service>
-export type ServiceAccount = Persisted<api.ServiceAccount>
-export type ServiceCIDR = Persisted<api.ServiceCIDR>
-export type StatefulSet = Persisted<api.StatefulSet>
-export type StorageClass = Persisted<api.StorageClass>
-export type ValidatingAdmissionPolicy = Persisted<api.ValidatingAdmissionPolicy>
-export type VolumeAttachment = Persisted<api.VolumeAttachment>
+/** The inverse of `Persisted`: a built-in kind as a client may send it. */
+export type Unsaved<T, Pair = PersistedKinds> = T extends unknown
+  ? Pair extends readonly [infer Given, infer Generated]
+    ? IsSame<T, Generated> extends true
+      ? Given
+      : never
+    : never
+  : never

@@ -1,6 +1,7 @@
 /** Maps the verbs of one resource to HTTP requests. */
 import { watchIdHeader } from '../api/bookmark-request.ts'
 import type { Resource } from '../api/kind.ts'
+import { withSpecAndStatus } from '../api/meta/spec-and-status.ts'
 import type { Persisted } from '../api/persisted.ts'
 import { defined } from '../platform/assert.ts'
 import type {
@@ -105,6 +106,13 @@ function request<Response>(transport: Transport, call: Parameters<Transport['jso
   return trusted(transport.json(call))
 }
 
+async function requestObject<T extends ApiObject>(
+  transport: Transport,
+  call: Parameters<Transport['json']>[0],
+): Promise<Persisted<T>> {
+  return withSpecAndStatus(await request<Persisted<T>>(transport, call))
+}
+
 async function listPage<T extends ApiObject>(
   transport: Transport,
   resource: Resource<T>,
@@ -127,10 +135,11 @@ async function listPage<T extends ApiObject>(
     accept: acceptOf(options, `${partialKind}List`),
     ...callOf(options),
   })
+  const items = (response.items ?? []).map((item) => withType(resource, item))
   return {
     resourceVersion: response.metadata?.resourceVersion ?? '',
     continue: response.metadata?.continue || undefined,
-    items: (response.items ?? []).map((item) => withType(resource, item)),
+    items: options.isMetadataOnly ? items : items.map(withSpecAndStatus),
   }
 }
 
@@ -204,7 +213,7 @@ export function resourceClient<T extends ApiObject>(
     resourcePath(resource, { namespace, name, subresource })
   const scopeOf = (object: T) => object.metadata.namespace ?? namespace
   const send = async (method: string, target: string, body: unknown, options?: WriteOptions) =>
-    await request<Persisted<T>>(transport, {
+    await requestObject<T>(transport, {
       method,
       path: `${target}${formatQuery(writeQuery(options))}`,
       body,
@@ -219,7 +228,7 @@ export function resourceClient<T extends ApiObject>(
     )
   return {
     get: async (name, options) =>
-      await request<Persisted<T>>(transport, {
+      await requestObject<T>(transport, {
         method: 'GET',
         path: `${path(name)}${formatQuery({ resourceVersion: options?.resourceVersion })}`,
         ...callOf(options),
@@ -258,14 +267,14 @@ export function resourceClient<T extends ApiObject>(
   }
 }
 
-async function sendPatch<T>(
+async function sendPatch<T extends ApiObject>(
   transport: Transport,
   target: string,
   patch: unknown,
   options: PatchOptions,
-): Promise<T> {
+): Promise<Persisted<T>> {
   const query = formatQuery({ ...writeQuery(options), force: options.force })
-  return await request<T>(transport, {
+  return await requestObject<T>(transport, {
     method: 'PATCH',
     path: `${target}${query}`,
     body: patch,

@@ -5,6 +5,7 @@
  * NetworkError if the connection fails or the watch outlasts its timeout.
  */
 import { parseJsonText } from '../api/meta/json-text.ts'
+import { withSpecAndStatus } from '../api/meta/spec-and-status.ts'
 import { type ApiError, internalError, isStatus, statusToError } from '../api/meta/status.ts'
 import { type Clock, livenessClock } from '../platform/clock.ts'
 import { NetworkError } from '../platform/network.ts'
@@ -82,7 +83,7 @@ export function parseWatchLine<T>(line: string): WatchEvent<T> {
     case 'ADDED':
     case 'MODIFIED':
     case 'DELETED':
-      return { type: event.type, object: trusted<T>(event.object) }
+      return { type: event.type, object: trusted<T>(withSpecAndStatus(trusted<ApiObject>(event.object))) }
     case 'BOOKMARK': {
       const { metadata } = trusted<ApiObject>(event.object)
       return {

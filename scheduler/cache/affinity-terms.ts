@@ -40,7 +40,7 @@ export const noTerms: AffinityTerms = { required: [], requiredAnti: [], preferre
 
 /** The terms of a pod; the shared `noTerms` when it has none. */
 export function affinityTermsOf(pod: Pod): AffinityTerms {
-  const { podAffinity, podAntiAffinity } = pod.spec?.affinity ?? {}
+  const { podAffinity, podAntiAffinity } = pod.spec.affinity ?? {}
   if (podAffinity === undefined && podAntiAffinity === undefined) return noTerms
   const parse = (term: PodAffinityTerm) => parseTerm(term, pod)
   const weighted =
@@ -80,7 +80,7 @@ function parseTerm(term: PodAffinityTerm, pod: Pod): AffinityTerm {
   return {
     topologyKey: term.topologyKey,
     selector: withOwnLabels(selectorOf(term.labelSelector), term, pod),
-    namespaces: new Set(isOwnNamespace ? [pod.metadata.namespace ?? ''] : namespaces),
+    namespaces: new Set(isOwnNamespace ? [pod.metadata.namespace] : namespaces),
     namespaceSelector: selectorOf(namespaceSelector),
   }
 }

@@ -93,7 +93,7 @@ export function podAmounts(pod: Pod): Amounts {
  * infeasible, it occupies only the actual ones (KEP-1287).
  */
 function heldSpec({ spec, status }: Pod): PodSpec | undefined {
-  if (spec === undefined || status?.containerStatuses === undefined) return spec
+  if (status.containerStatuses === undefined) return spec
   const statuses = [...status.containerStatuses, ...(status.initContainerStatuses ?? [])]
   const isInfeasible = findCondition(status.conditions, 'PodResizePending')?.reason === 'Infeasible'
   const held = (container: Container): Container => {

@@ -79,7 +79,7 @@ export class SchedulerCache {
   /** Adds or updates a bound, non-terminal pod, replacing any assumption. */
   setPod(pod: Pod): void {
     const info = podInfoOf(pod)
-    const nodeName = pod.spec?.nodeName ?? ''
+    const nodeName = pod.spec.nodeName ?? ''
     this.#drop(info.uid)
     this.#expiring.delete(info.uid)
     this.#pods.set(info.uid, { info, nodeName, isAssumed: false, expiresAtMs: undefined })
@@ -95,7 +95,7 @@ export class SchedulerCache {
 
   /** Counts a pod on the node that was chosen for it. `info` carries the node's name. */
   assume(info: PodInfo): void {
-    const nodeName = info.pod.spec?.nodeName ?? ''
+    const nodeName = info.pod.spec.nodeName ?? ''
     if (this.#pods.has(info.uid)) throw new Error(`assume pod ${info.key}: it is already on a node`)
     this.#pods.set(info.uid, { info, nodeName, isAssumed: true, expiresAtMs: undefined })
     this.#addToNode(nodeName, info)

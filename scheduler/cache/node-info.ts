@@ -26,7 +26,7 @@ export interface NodeInfo {
 }
 
 export function nodeInfoOf(node: Node, pods: readonly PodInfo[] = []): NodeInfo {
-  const allocatable = node.status?.allocatable ?? node.status?.capacity
+  const allocatable = node.status.allocatable ?? node.status.capacity
   let requested = noAmounts
   for (const pod of pods) requested = combine(requested, pod.requests, 1)
   return {
@@ -94,7 +94,7 @@ function hasAffinity(pod: PodInfo): boolean {
 
 function imageBytesOf(node: Node): ReadonlyMap<string, number> {
   const sizes = new Map<string, number>()
-  for (const image of node.status?.images ?? []) {
+  for (const image of node.status.images ?? []) {
     for (const name of image.names ?? []) sizes.set(name, image.sizeBytes ?? 0)
   }
   return sizes

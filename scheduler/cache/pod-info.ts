@@ -42,17 +42,17 @@ const noLabels: Readonly<Record<string, string>> = {}
 
 /** `pod` is shared and must not be modified. */
 export function podInfoOf(pod: Pod): PodInfo {
-  const namespace = pod.metadata.namespace ?? ''
+  const namespace = pod.metadata.namespace
   const name = pod.metadata.name
   const scored = scoredPodAmounts(pod, { milliCpu: defaultMilliCpu, memoryBytes: defaultMemoryBytes })
   return {
     pod,
-    uid: pod.metadata.uid ?? `${namespace}/${name}`,
+    uid: pod.metadata.uid,
     key: `${namespace}/${name}`,
     namespace,
     name,
     labels: pod.metadata.labels ?? noLabels,
-    priority: pod.spec?.priority ?? 0,
+    priority: pod.spec.priority ?? 0,
     requests: podAmounts(pod),
     scoredMilliCpu: scored.milliCpu,
     scoredMemoryBytes: scored.memoryBytes,
@@ -65,7 +65,7 @@ export function podInfoOf(pod: Pod): PodInfo {
 /** A copy that is assigned to `nodeName`. */
 export function withNodeName(info: PodInfo, nodeName: string): PodInfo {
   const { pod } = info
-  return { ...info, pod: { ...pod, spec: { ...pod.spec, containers: pod.spec?.containers ?? [], nodeName } } }
+  return { ...info, pod: { ...pod, spec: { ...pod.spec, containers: pod.spec.containers, nodeName } } }
 }
 
 export function portsConflict(a: HostPort, b: HostPort): boolean {
@@ -79,8 +79,8 @@ function hostPortsOf(pod: Pod): readonly HostPort[] {
     if (!port.hostPort) return
     ports.push({ protocol: port.protocol ?? 'TCP', hostIp: port.hostIP || '0.0.0.0', port: port.hostPort })
   }
-  for (const container of pod.spec?.containers ?? []) container.ports?.forEach(take)
-  for (const container of pod.spec?.initContainers ?? []) {
+  for (const container of pod.spec.containers) container.ports?.forEach(take)
+  for (const container of pod.spec.initContainers ?? []) {
     if (container.restartPolicy === 'Always') container.ports?.forEach(take)
   }
   return ports

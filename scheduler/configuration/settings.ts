@@ -89,7 +89,7 @@ export const defaultSchedulerName = 'default-scheduler'
 
 /** The name of the pod's profile. */
 export function schedulerNameOf(pod: Pod): string {
-  return pod.spec?.schedulerName ?? defaultSchedulerName
+  return pod.spec.schedulerName
 }
 
 const cpuAndMemory: readonly WeightedResource[] = [

@@ -80,16 +80,16 @@ export class ClaimWriter {
     let claim = await resource.get(planned.metadata.name, options)
     if (claim.metadata.uid !== planned.metadata.uid || claim.metadata.deletionTimestamp !== undefined)
       throw new Error(`resourceclaim ${keyOf(claim)} was deleted in the meantime`)
-    const { allocation = planned.status?.allocation, reservedFor = [] } = claim.status ?? {}
+    const { allocation = planned.status.allocation, reservedFor = [] } = claim.status
     const devicesOf = (of: typeof allocation) => [
       of?.devices?.results?.map(deviceIdOf) ?? [],
       of?.nodeSelector === undefined,
     ]
-    if (!deepEqual(devicesOf(allocation), devicesOf(planned.status?.allocation)))
+    if (!deepEqual(devicesOf(allocation), devicesOf(planned.status.allocation)))
       throw new Error(`resourceclaim ${keyOf(claim)} got a different allocation in the meantime`)
     if (reservedFor.some(({ uid }) => uid === pod.uid)) return this.#view.assume(claim)
     const { finalizers = [] } = claim.metadata
-    if (!claim.status?.allocation && !finalizers.includes(claimFinalizer))
+    if (!claim.status.allocation && !finalizers.includes(claimFinalizer))
       claim = await resource.update(
         { ...claim, metadata: { ...claim.metadata, finalizers: [...finalizers, claimFinalizer] } },
         options,
@@ -121,5 +121,5 @@ export class ClaimWriter {
 
 /** Whether the claim is between the two writes of an allocation or deallocation. */
 function isPending({ metadata, status }: ResourceClaim): boolean {
-  return !status?.allocation && metadata.finalizers?.includes(claimFinalizer) === true
+  return !status.allocation && metadata.finalizers?.includes(claimFinalizer) === true
 }

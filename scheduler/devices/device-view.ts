@@ -74,7 +74,7 @@ export class DeviceView {
       ]),
     )
     for (const { metadata } of known.values())
-      for (const result of this.claim(metadata.namespace ?? '', metadata.name)?.status?.allocation?.devices
+      for (const result of this.claim(metadata.namespace, metadata.name)?.status.allocation?.devices
         ?.results ?? [])
         ledger.record(result, inventory.find(result))
     return { inventory, ledger, classOf: (name) => classes.get(undefined, name) }

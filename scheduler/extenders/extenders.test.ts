@@ -100,7 +100,7 @@ void t.test('an extender failure keeps the pod pending, unless the extender is i
       cluster.setPod(podOf({ name: 'p' }))
       await cluster.run(900)
       t.equal(cluster.nodeOf('p') !== undefined, isIgnorable)
-      if (!isIgnorable) t.match(cluster.pod('p')?.status?.conditions, [{ reason: 'SchedulerError', message }])
+      if (!isIgnorable) t.match(cluster.pod('p')?.status.conditions, [{ reason: 'SchedulerError', message }])
     }
   }
 })

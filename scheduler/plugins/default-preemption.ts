@@ -83,7 +83,7 @@ export function defaultPreemption(handle: Handle): Plugin {
       if (best === undefined || decision === undefined) return nothingFound(handle, found.rejections)
       // Do not preempt for a pod that was deleted or bound during the extender calls.
       const now = handle.podNow(pod)
-      if (now && !now.spec?.nodeName && !now.metadata.deletionTimestamp) start(pod, best, decision)
+      if (now && !now.spec.nodeName && !now.metadata.deletionTimestamp) start(pod, best, decision)
       return { nominatedNodeName: best.nodeName, message: '' }
     },
   }
@@ -91,7 +91,7 @@ export function defaultPreemption(handle: Handle): Plugin {
 
 /** A pod whose victims are still terminating waits for them instead of preempting again. */
 function whyNotEligible(handle: Handle, pod: PodInfo, diagnosis: Diagnosis): string | undefined {
-  if (pod.pod.spec?.preemptionPolicy === 'Never') return 'not eligible due to preemptionPolicy=Never.'
+  if (pod.pod.spec.preemptionPolicy === 'Never') return 'not eligible due to preemptionPolicy=Never.'
   const nominated = handle.nominator.nodeOf(pod.uid)
   if (nominated === undefined) return undefined
   if (diagnosis.rejections.get(nominated)?.code === 'unresolvable') return undefined
@@ -103,7 +103,7 @@ function whyNotEligible(handle: Handle, pod: PodInfo, diagnosis: Diagnosis): str
 function isPreempted({ pod }: PodInfo): boolean {
   return (
     pod.metadata.deletionTimestamp !== undefined &&
-    (pod.status?.conditions ?? []).some(
+    (pod.status.conditions ?? []).some(
       ({ type, reason }) => type === 'DisruptionTarget' && reason === disruptionReason,
     )
   )

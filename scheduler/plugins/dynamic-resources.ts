@@ -59,7 +59,7 @@ const hints: readonly QueueingHint[] = [
     resource: 'assignedPod',
     actions: ['delete'],
     shouldRequeue: (_pod, change) =>
-      change.resource === 'assignedPod' && change.previous?.spec?.resourceClaims !== undefined,
+      change.resource === 'assignedPod' && change.previous?.spec.resourceClaims !== undefined,
   },
 ]
 
@@ -79,7 +79,7 @@ export function dynamicResources(handle: Handle): Plugin {
       return typeof claims === 'string' ? unresolvable(name, claims) : undefined
     },
     preFilter(state, pod) {
-      if (!pod.pod.spec?.resourceClaims) return { kind: 'skip' }
+      if (!pod.pod.spec.resourceClaims) return { kind: 'skip' }
       const findings = findingsOf(devices.view, pod)
       if (typeof findings === 'string') return { kind: 'rejected', rejection: unresolvable(name, findings) }
       slot.write(state, findings)
@@ -133,7 +133,7 @@ async function freeObstacle(
   signal: AbortSignal,
 ) {
   const own = [...(findings?.obstacles ?? [])].find(
-    (claim) => !view.isHeld(claim) && (claim.status?.reservedFor ?? []).every(({ uid }) => uid === pod.uid),
+    (claim) => !view.isHeld(claim) && (claim.status.reservedFor ?? []).every(({ uid }) => uid === pod.uid),
   )
   if (own && !state.confirm()) return { nominatedNodeName: undefined, message: '' }
   if (own) await writer.deallocate(own, signal)
@@ -147,13 +147,13 @@ function isRelevant(pod: PodInfo, change: ClusterChange): boolean {
   const { previous, next } = change
   const isOwn =
     next?.metadata.namespace === pod.namespace && claimNamesOf(pod.pod).includes(next.metadata.name)
-  return isOwn || (previous !== undefined && !next?.status?.allocation)
+  return isOwn || (previous !== undefined && !next?.status.allocation)
 }
 
 /** The pod's claims, or why it must wait for them. */
 function claimsOf(view: DeviceView, pod: PodInfo): ReadonlySet<ResourceClaim> | string {
   const claims = new Set<ResourceClaim>()
-  for (const entry of pod.pod.spec?.resourceClaims ?? []) {
+  for (const entry of pod.pod.spec.resourceClaims ?? []) {
     const claimName = claimNameOf(pod.pod, entry)
     if (claimName === null) continue
     if (claimName === undefined)
@@ -173,11 +173,14 @@ function claimsOf(view: DeviceView, pod: PodInfo): ReadonlySet<ResourceClaim> | 
 function findingsOf(view: DeviceView, pod: PodInfo): Findings | string {
   const claims = claimsOf(view, pod)
   if (typeof claims === 'string') return claims
-  for (const { metadata, status: { reservedFor = [] } = {} } of claims)
+  for (const {
+    metadata,
+    status: { reservedFor = [] },
+  } of claims)
     if (reservedFor.length >= consumersMax && !reservedFor.some(({ uid }) => uid === pod.uid))
       return `resourceclaim "${metadata.name}" is in use by ${consumersMax} pods`
   const supply = view.supply()
-  const pending = [...claims].filter(({ status }) => !status?.allocation)
+  const pending = [...claims].filter(({ status }) => !status.allocation)
   const wanted = new Map(
     pending.map((claim) => [claim, { name: claim.metadata.name, devices: claim.spec.devices ?? {} }]),
   )
@@ -200,7 +203,7 @@ function plannedClaims(
 ): readonly ResourceClaim[] | string {
   const choices = findings.choices.get(nodeName) ?? []
   const changed = findings.claims.find(
-    (claim) => view.claim(claim.metadata.namespace ?? '', claim.metadata.name) !== claim,
+    (claim) => view.claim(claim.metadata.namespace, claim.metadata.name) !== claim,
   )
   if (changed) return `resourceclaim "${changed.metadata.name}" has changed`
   return findings.claims.map((claim) => {
@@ -226,13 +229,13 @@ function preferenceOf(choices: readonly Choice[]): number {
 /** The state of the binding conditions of a claim's devices. */
 function readinessOf({ status }: ResourceClaim, nowMs: number): 'ready' | 'waiting' | 'failed' {
   let isWaiting = false
-  for (const result of status?.allocation?.devices?.results ?? []) {
-    const conditions = status?.devices?.find((device) => shareIdOf(device) === shareIdOf(result))?.conditions
+  for (const result of status.allocation?.devices?.results ?? []) {
+    const conditions = status.devices?.find((device) => shareIdOf(device) === shareIdOf(result))?.conditions
     if (result.bindingFailureConditions?.some((type) => isConditionTrue(conditions, type))) return 'failed'
     isWaiting ||= result.bindingConditions?.some((type) => !isConditionTrue(conditions, type)) ?? false
   }
   if (!isWaiting) return 'ready'
-  return nowMs > (parseTime(status?.allocation?.allocationTimestamp) ?? nowMs) + bindingTimeoutMs
+  return nowMs > (parseTime(status.allocation?.allocationTimestamp) ?? nowMs) + bindingTimeoutMs
     ? 'failed'
     : 'waiting'
 }
@@ -245,7 +248,7 @@ async function untilReady(
 ): Promise<void> {
   for (; ; await sleep(handle.clock, bindingPollMs, signal)) {
     const current = view.claim(pod.namespace, claim.metadata.name)
-    if (!handle.podNow(pod) || !current?.status?.allocation)
+    if (!handle.podNow(pod) || !current?.status.allocation)
       throw new Error(`resourceclaim "${claim.metadata.name}" is no longer allocated to the pod`)
     const readiness = readinessOf(current, handle.clock.wallMs())
     if (readiness === 'ready') return
@@ -255,6 +258,6 @@ async function untilReady(
 }
 
 function isUsableOn(node: Node, claim: ResourceClaim, nowMs: number): boolean {
-  const { nodeSelector } = claim.status?.allocation ?? {}
+  const { nodeSelector } = claim.status.allocation ?? {}
   return (!nodeSelector || matchesNodeSelector(nodeSelector, node)) && readinessOf(claim, nowMs) !== 'failed'
 }

@@ -18,10 +18,10 @@ export function imageLocality(handle: Handle): Plugin {
   return {
     name: 'ImageLocality',
     preScore(state, { pod }) {
-      const containers = [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])]
+      const containers = [...(pod.spec.initContainers ?? []), ...pod.spec.containers]
       imageNames.write(
         state,
-        containers.map(({ image = '' }) => normalizedImageName(image)),
+        containers.map(({ image }) => normalizedImageName(image)),
       )
       return undefined
     },

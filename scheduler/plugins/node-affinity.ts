@@ -36,7 +36,7 @@ export function nodeAffinity({ args }: Handle): Plugin {
     ],
     preFilter(_state, pod) {
       const required = requiredTerms(pod)
-      if (!enforced && !required && Object.keys(pod.pod.spec?.nodeSelector ?? {}).length === 0) {
+      if (!enforced && !required && Object.keys(pod.pod.spec.nodeSelector ?? {}).length === 0) {
         return { kind: 'skip' }
       }
       const names = namedNodes(required ?? [])
@@ -58,12 +58,12 @@ export function nodeAffinity({ args }: Handle): Plugin {
 }
 
 function requiredTerms(pod: PodInfo): readonly NodeSelectorTerm[] | undefined {
-  return pod.pod.spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
+  return pod.pod.spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
     ?.nodeSelectorTerms
 }
 
 function preferredTerms(pod: PodInfo) {
-  return pod.pod.spec?.affinity?.nodeAffinity?.preferredDuringSchedulingIgnoredDuringExecution ?? []
+  return pod.pod.spec.affinity?.nodeAffinity?.preferredDuringSchedulingIgnoredDuringExecution ?? []
 }
 
 /** The union of the nodes that the terms name, or undefined if a term names none. */

@@ -11,11 +11,11 @@ export function nodeDeclaredFeatures({ features }: Handle): Plugin {
     name,
     hints: [{ resource: 'node', actions: ['add', 'updateDeclaredFeatures'] }],
     preFilter: (_state, { pod: { spec } }) =>
-      features.gates.NodeDeclaredFeatures && spec && undeclaredFeatures({}, spec).length > 0
+      features.gates.NodeDeclaredFeatures && undeclaredFeatures({}, spec).length > 0
         ? undefined
         : { kind: 'skip' },
     filter: (_state, { pod: { spec } }, { node }) =>
-      spec && undeclaredFeatures(node, spec).length > 0
+      undeclaredFeatures(node, spec).length > 0
         ? unresolvable(name, "node(s) didn't match Pod's required features")
         : undefined,
   }

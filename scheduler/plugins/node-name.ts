@@ -9,7 +9,7 @@ export function nodeName(): Plugin {
     name,
     hints: [{ resource: 'node', actions: ['add'] }],
     filter(_state, { pod }, node) {
-      const wanted = pod.spec?.nodeName ?? ''
+      const wanted = pod.spec.nodeName ?? ''
       if (wanted === '' || wanted === node.name) return undefined
       return unresolvable(name, "node(s) didn't match the requested node name")
     },

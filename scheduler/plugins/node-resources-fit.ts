@@ -91,7 +91,7 @@ function overlaps(wanted: Amounts, before: Amounts, after: Amounts): boolean {
 /** Whether the pod would fit the changed node if that were empty. */
 function couldFitEmptyNode({ requests }: PodInfo, change: ClusterChange, isIgnored: IsIgnored): boolean {
   if (change.resource !== 'node' || change.next === undefined) return true
-  const has = amountsOf(change.next.status?.allocatable)
+  const has = amountsOf(change.next.status.allocatable)
   if (requests.milliCpu > has.milliCpu || requests.memoryBytes > has.memoryBytes) return false
   if (requests.ephemeralBytes > has.ephemeralBytes) return false
   for (const [resource, wanted] of requests.scalars)

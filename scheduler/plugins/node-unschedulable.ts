@@ -27,5 +27,5 @@ export function nodeUnschedulable(): Plugin {
 }
 
 function isAllowed(pod: PodInfo, node: Node): boolean {
-  return node.spec?.unschedulable !== true || isTaintTolerated(pod.pod.spec?.tolerations, cordonTaint)
+  return node.spec.unschedulable !== true || isTaintTolerated(pod.pod.spec.tolerations, cordonTaint)
 }

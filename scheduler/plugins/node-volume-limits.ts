@@ -18,13 +18,13 @@ function csiVolumesOf(view: StorageView, pod: PodInfo): ReadonlyMap<string, Read
   const found = new Map<string, Set<string>>()
   const add = (driver: string, handle: string) =>
     found.set(driver, (found.get(driver) ?? new Set()).add(handle))
-  for (const volume of pod.pod.spec?.volumes ?? [])
+  for (const volume of pod.pod.spec.volumes ?? [])
     if (volume.csi !== undefined) add(volume.csi.driver, `${pod.uid}/${volume.name}`)
   for (const claimName of pod.claimNames) {
     const claim = view.claim(pod.namespace, claimName)
     if (claim === undefined) continue
-    const volumeName = claim.spec?.volumeName ?? ''
-    const csi = view.volume(volumeName)?.spec?.csi
+    const volumeName = claim.spec.volumeName ?? ''
+    const csi = view.volume(volumeName)?.spec.csi
     if (csi !== undefined) add(csi.driver, csi.volumeHandle)
     else if (volumeName === '') {
       const provisioner = view.storageClass(claimClassOf(claim))?.provisioner

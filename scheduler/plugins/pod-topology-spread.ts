@@ -87,7 +87,7 @@ export function podTopologySpread(handle: Handle): Plugin {
       if (constraints.length === 0) return 'skip'
       // Nodes that lack a topology key are scored only under the system default constraints.
       const needsAllKeys =
-        (pod.pod.spec?.topologySpreadConstraints?.length ?? 0) > 0 ||
+        (pod.pod.spec.topologySpreadConstraints?.length ?? 0) > 0 ||
         handle.args.PodTopologySpread.defaultConstraints !== 'System'
       soft.write(state, countSoft({ constraints, needsAllKeys, pod, feasible, snapshot: handle.snapshot() }))
       return undefined

@@ -11,11 +11,11 @@ export function schedulingGates(): Plugin {
       {
         resource: 'ownPod',
         actions: ['updateGates'],
-        shouldRequeue: (pod) => (pod.pod.spec?.schedulingGates?.length ?? 0) === 0,
+        shouldRequeue: (pod) => (pod.pod.spec.schedulingGates?.length ?? 0) === 0,
       },
     ],
     preEnqueue(pod) {
-      const gates = pod.pod.spec?.schedulingGates ?? []
+      const gates = pod.pod.spec.schedulingGates ?? []
       if (gates.length === 0) return undefined
       return unresolvable(name, `waiting for scheduling gates: [${gates.map((gate) => gate.name).join(' ')}]`)
     },

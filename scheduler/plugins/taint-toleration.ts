@@ -21,25 +21,24 @@ export function taintToleration(): Plugin {
         actions: ['add', 'updateTaint'],
         shouldRequeue: (pod, change) =>
           change.resource !== 'node' ||
-          findUntoleratedTaint(change.next?.spec?.taints, pod.pod.spec?.tolerations, hardEffects) ===
-            undefined,
+          findUntoleratedTaint(change.next?.spec.taints, pod.pod.spec.tolerations, hardEffects) === undefined,
       },
       { resource: 'ownPod', actions: ['updateTolerations'] },
     ],
     filter(_state, pod, { node }) {
-      const taint = findUntoleratedTaint(node.spec?.taints, pod.pod.spec?.tolerations, hardEffects)
+      const taint = findUntoleratedTaint(node.spec.taints, pod.pod.spec.tolerations, hardEffects)
       if (taint === undefined) return undefined
       return unresolvable(name, `node(s) had untolerated taint {${taint.key}: ${taint.value ?? ''}}`)
     },
     preScore(state, pod) {
-      const tolerations = pod.pod.spec?.tolerations ?? []
+      const tolerations = pod.pod.spec.tolerations ?? []
       const isSoft = ({ effect = '' }: Toleration) => effect === '' || effect === 'PreferNoSchedule'
       softTolerations.write(state, tolerations.filter(isSoft))
       return undefined
     },
     score(state, _pod, { node }) {
       const tolerations = softTolerations.read(state)
-      const taints = node.spec?.taints ?? []
+      const taints = node.spec.taints ?? []
       return taints.filter(
         (taint) => taint.effect === 'PreferNoSchedule' && !isTaintTolerated(tolerations, taint),
       ).length

@@ -155,14 +155,14 @@ function areBound(handle: Handle, { pod, nodeName, assumed }: Wait): boolean {
     const volume = volumes.get(undefined, metadata.name)
     if (volume === undefined) throw new Error(`persistentvolume "${metadata.name}" not found`)
     const isSeen = volume.metadata.resourceVersion !== metadata.resourceVersion
-    if (isSeen && volume.spec?.claimRef?.uid !== spec?.claimRef?.uid)
+    if (isSeen && volume.spec.claimRef?.uid !== spec.claimRef?.uid)
       throw new Error(`ClaimRef got reset for pv "${metadata.name}"`)
   }
   return assumed.awaited.every(({ metadata: { name: claimName, uid } }) => {
     const claim = claims.get(pod.namespace, claimName)
     if (claim?.metadata.uid !== uid) throw new Error(`persistentvolumeclaim "${claimName}" not found`)
     if (isClaimBound(claim)) {
-      const volume = volumes.get(undefined, claim.spec?.volumeName ?? '')
+      const volume = volumes.get(undefined, claim.spec.volumeName ?? '')
       if (volume && !isVolumeReachable(volume, assumed.node))
         throw new Error(`pv "${volume.metadata.name}" node affinity doesn't match node "${nodeName}"`)
       return volume !== undefined

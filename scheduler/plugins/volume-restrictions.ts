@@ -41,7 +41,7 @@ export function volumeRestrictions(handle: Handle): Plugin {
     ],
     preFilter(state, pod, nodes) {
       const claimNames = pod.claimNames.filter((claimName) =>
-        view.claim(pod.namespace, claimName)?.spec?.accessModes?.includes('ReadWriteOncePod'),
+        view.claim(pod.namespace, claimName)?.spec.accessModes.includes('ReadWriteOncePod'),
       )
       if (claimNames.length === 0) return { kind: 'skip' }
       let count = 0

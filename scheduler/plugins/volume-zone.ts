@@ -32,7 +32,7 @@ function topologyValueOf(
 function boundVolumes(view: StorageView, pod: PodInfo): readonly PersistentVolume[] {
   return pod.claimNames
     .map((claimName) => {
-      const volumeName = view.claim(pod.namespace, claimName)?.spec?.volumeName ?? ''
+      const volumeName = view.claim(pod.namespace, claimName)?.spec.volumeName ?? ''
       return volumeName === '' ? undefined : view.volume(volumeName)
     })
     .filter(isDefined)

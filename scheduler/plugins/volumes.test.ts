@@ -8,10 +8,15 @@ import {
   volumeBoundTo,
   withAnnotation,
 } from '../../lib/api/core/volume-binding.ts'
-import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../lib/api/persisted.ts'
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  StorageClass,
+  Unsaved,
+} from '../../lib/api/persisted.ts'
 import { csiNodes } from '../../lib/api/storage/csi-node.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { PersistentVolumeSpec } from '../../lib/api/types.ts'
 import { configuredCluster } from '../testing/configured-cluster.ts'
 import type { CoreCluster } from '../testing/core-cluster.ts'
@@ -32,14 +37,14 @@ const using = (name: string, ...claims: readonly string[]) =>
     },
   })
 
-function claimOf(name: string, spec: PersistentVolumeClaim['spec'] = {}): PersistentVolumeClaim {
-  return {
+function claimOf(name: string, spec: Partial<PersistentVolumeClaim['spec']> = {}): PersistentVolumeClaim {
+  return persisted<Unsaved<PersistentVolumeClaim>>({
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
     metadata: persistedMeta({ name, resourceVersion: '', namespace: 'default', uid: `uid-${name}` }),
     spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } }, ...spec },
     status: { phase: 'Pending' },
-  }
+  })
 }
 
 const onNode = (name: string): PersistentVolumeSpec => ({
@@ -57,7 +62,7 @@ function volumeOf(
   spec: PersistentVolumeSpec,
   labels?: Record<string, string>,
 ): PersistentVolume {
-  return {
+  return persisted<Unsaved<PersistentVolume>>({
     apiVersion: 'v1',
     kind: 'PersistentVolume',
     metadata: persistedMeta({ name, resourceVersion: '', labels }),
@@ -68,17 +73,17 @@ function volumeOf(
       ...spec,
     },
     status: { phase: 'Available' },
-  }
+  })
 }
 
 function classOf(name: string, provisioner: string): StorageClass {
-  return {
+  return persisted<Unsaved<StorageClass>>({
     apiVersion: 'storage.k8s.io/v1',
     kind: 'StorageClass',
     metadata: persistedMeta({ name }),
     provisioner,
     volumeBindingMode: 'WaitForFirstConsumer',
-  }
+  })
 }
 
 /** A claim and its volume, both bound. */
@@ -138,13 +143,13 @@ void t.test('consecutive pods get different volumes, and are bound after their v
   cluster.api.set(persistentVolumes, volumeOf('v2', { ...spec, ...onNode('n2') }))
   for (const name of ['a', 'b', 'c']) cluster.setPod(using(name, name))
   await cluster.run(50)
-  const holders = volumes.list().map((volume) => volume.spec?.claimRef?.name)
+  const holders = volumes.list().map((volume) => volume.spec.claimRef?.name)
   t.equal(new Set(holders).size, 2)
   t.same(cluster.bindings, [], 'no pod is bound before its volume')
   const left = ['a', 'b', 'c'].find((name) => !holders.includes(name)) ?? ''
   t.match(cluster.messagesOf(left).at(-1), /node\(s\) didn't find available persistent volumes to bind/)
   for (const volume of volumes.list()) {
-    const claim = claims.get('default', volume.spec?.claimRef?.name ?? '')
+    const claim = claims.get('default', volume.spec.claimRef?.name ?? '')
     if (claim) cluster.api.set(persistentVolumeClaims, claimBoundTo(claim, volume))
   }
   await cluster.run(1000)
@@ -255,7 +260,7 @@ for (const loss of ['deleted', 'released']) {
     else cluster.api.set(persistentVolumes, volumeOf('v1', { storageClassName: 'other' }))
     cluster.api.set(persistentVolumes, volumeOf('v2', spec))
     await cluster.run(15_000)
-    t.equal(volumes.get(undefined, 'v2')?.spec?.claimRef?.name, 'data')
+    t.equal(volumes.get(undefined, 'v2')?.spec.claimRef?.name, 'data')
   })
 }
 
@@ -272,7 +277,7 @@ void t.test('a pod gets another volume if its claim is replaced before it is bou
   cluster.api.set(persistentVolumeClaims, { ...claim, metadata: { ...claim.metadata, uid: 'second' } })
   cluster.api.set(persistentVolumes, volumeOf('v2', spec))
   await cluster.run(15_000)
-  t.equal(cluster.storage.volumes.get(undefined, 'v2')?.spec?.claimRef?.uid, 'second')
+  t.equal(cluster.storage.volumes.get(undefined, 'v2')?.spec.claimRef?.uid, 'second')
 })
 
 void t.test('a pod follows a volume that was provisioned for another node', async (t) => {

@@ -15,12 +15,12 @@ export function ownPodChanges(previous: Pod, next: Pod): readonly ClusterChange[
   }
   if (isScaledDown(previous, next))
     changes.push({ resource: 'ownPod', action: 'updateScaleDown', previous, next })
-  if (!deepEqual(previous.spec?.tolerations, next.spec?.tolerations)) {
+  if (!deepEqual(previous.spec.tolerations, next.spec.tolerations)) {
     changes.push({ resource: 'ownPod', action: 'updateTolerations', previous, next })
   }
-  if (!deepEqual(previous.status?.resourceClaimStatuses, next.status?.resourceClaimStatuses))
+  if (!deepEqual(previous.status.resourceClaimStatuses, next.status.resourceClaimStatuses))
     changes.push({ resource: 'ownPod', action: 'updateClaims', previous, next })
-  if ((previous.spec?.schedulingGates?.length ?? 0) > (next.spec?.schedulingGates?.length ?? 0)) {
+  if ((previous.spec.schedulingGates?.length ?? 0) > (next.spec.schedulingGates?.length ?? 0)) {
     changes.push({ resource: 'ownPod', action: 'updateGates', previous, next })
   }
   return changes
@@ -42,14 +42,14 @@ export function assignedPodChanges(previous: Pod, next: Pod): readonly ClusterCh
 export function nodeChanges(previous: Node, next: Node): readonly ClusterChange[] {
   const differs = (of: (node: Node) => unknown) => !deepEqual(of(previous), of(next))
   const actions: NodeAction[] = []
-  if (differs((node) => node.status?.allocatable)) actions.push('updateAllocatable')
+  if (differs((node) => node.status.allocatable)) actions.push('updateAllocatable')
   if (differs((node) => node.metadata.annotations)) actions.push('updateAnnotation')
-  if (differs((node) => node.status?.declaredFeatures)) actions.push('updateDeclaredFeatures')
+  if (differs((node) => node.status.declaredFeatures)) actions.push('updateDeclaredFeatures')
   if (differs((node) => node.metadata.labels)) actions.push('updateLabel')
-  if (differs((node) => node.spec?.taints) || differs((node) => node.spec?.unschedulable ?? false)) {
+  if (differs((node) => node.spec.taints) || differs((node) => node.spec.unschedulable ?? false)) {
     actions.push('updateTaint')
   }
-  const conditions = (node: Node) => node.status?.conditions?.map(({ type, status }) => [type, status])
+  const conditions = (node: Node) => node.status.conditions?.map(({ type, status }) => [type, status])
   if (differs(conditions)) actions.push('updateCondition')
   return actions.map((action) => ({ resource: 'node', action, previous, next }))
 }

@@ -112,7 +112,7 @@ export class SchedulingQueue {
   add(info: PodInfo): void {
     if (this.has(info.uid)) return
     const nowMs = this.#nowMs()
-    this.nominator.nominate(info, info.pod.status?.nominatedNodeName ?? '')
+    this.nominator.nominate(info, info.pod.status.nominatedNodeName ?? '')
     this.#activate({
       info,
       queuedAtMs: nowMs,
@@ -131,8 +131,8 @@ export class SchedulingQueue {
   /** Updates a pending pod, or adds it if it is unknown. */
   update(previous: PodInfo, next: PodInfo): void {
     const changes = ownPodChanges(previous.pod, next.pod)
-    const nominated = next.pod.status?.nominatedNodeName ?? ''
-    if (nominated !== (previous.pod.status?.nominatedNodeName ?? '')) {
+    const nominated = next.pod.status.nominatedNodeName ?? ''
+    if (nominated !== (previous.pod.status.nominatedNodeName ?? '')) {
       // Retry if the write is outdated: a later attempt chose differently before it could see the write.
       if (nominated !== (this.nominator.nodeOf(next.uid) ?? '')) this.retry(next.uid)
       this.nominator.nominate(next, nominated)
@@ -391,5 +391,5 @@ export class SchedulingQueue {
 }
 
 function reportsError({ pod }: PodInfo): boolean {
-  return findCondition(pod.status?.conditions, 'PodScheduled')?.reason === 'SchedulerError'
+  return findCondition(pod.status.conditions, 'PodScheduled')?.reason === 'SchedulerError'
 }

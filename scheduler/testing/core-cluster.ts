@@ -94,7 +94,7 @@ export class CoreCluster extends TestWorld {
   }
 
   nodeOf(name: string): string | undefined {
-    return this.pod(name)?.spec?.nodeName
+    return this.pod(name)?.spec.nodeName
   }
 
   messagesOf(name: string, reason = 'FailedScheduling'): readonly string[] {

@@ -1,6 +1,6 @@
 /** Minimal pod and node fixtures. */
-import type { Node, Pod } from '../../lib/api/persisted.ts'
-import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
+import type { Node, Pod, Unsaved } from '../../lib/api/persisted.ts'
+import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { PodSpec, Taint } from '../../lib/api/types.ts'
 
 export interface PodShape {
@@ -24,7 +24,7 @@ export function podOf(shape: PodShape): Pod {
   if (cpu !== undefined) requests.cpu = cpu
   if (memory !== undefined) requests.memory = memory
   const ports = hostPort === undefined ? undefined : [{ containerPort: hostPort, hostPort }]
-  return {
+  return persisted<Unsaved<Pod>>({
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: persistedMeta({
@@ -51,7 +51,7 @@ export function podOf(shape: PodShape): Pod {
       ...shape.spec,
     },
     status: { phase: 'Pending', startTime: shape.startTime },
-  }
+  })
 }
 
 export interface NodeShape {

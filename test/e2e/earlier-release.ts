@@ -10,6 +10,19 @@ export const release050 = '7803dcc4'
 export const release060 = '14e1319e'
 export const release070 = '55403624'
 export const release080 = '63e85cb6'
+export const release090 = '097e8dd9'
+
+export const releases: Readonly<Record<string, string>> = {
+  '0.1.0': release010,
+  '0.2.0': release020,
+  '0.3.0': release030,
+  '0.4.0': release040,
+  '0.5.0': release050,
+  '0.6.0': release060,
+  '0.7.0': release070,
+  '0.8.0': release080,
+  '0.9.0': release090,
+}
 
 /** Returns the path of its `bin/skedia.js`; undefined if the clone lacks the commit. */
 export function buildRelease(commit: string, directory: string): string | undefined {

@@ -97,7 +97,7 @@ t.test(
       metadata: { name: 'a' },
       spec: { selector: { matchLabels: labels }, template },
     })
-    await until(async () => (await own.get('a')).status?.readyReplicas)
+    await until(async () => (await own.get('a')).status.readyReplicas)
     const [pod] = (await client.resource(pods, 'a').list()).items
     t.equal(await get(`/api/v1/namespaces/a/pods/${pod?.metadata.name}/log`), 200)
     await own.delete('a')

@@ -23,7 +23,7 @@ t.test('each Node has the role control-plane, and no taint for it', { timeout },
     items.map(({ metadata }) => metadata.labels?.['node-role.kubernetes.io/control-plane']),
     ['', '', ''],
   )
-  t.notMatch(JSON.stringify(items.map(({ spec }) => spec?.taints)), /node-role/)
+  t.notMatch(JSON.stringify(items.map(({ spec }) => spec.taints)), /node-role/)
 })
 
 t.test('the first leaders share a machine', { timeout }, async (t) => {
@@ -48,11 +48,11 @@ t.test('any one of three machines can be lost', { timeout }, async (t) => {
 t.test('a mirror pod is on its machine, with its flags and restarts', { timeout }, async (t) => {
   const { spec } = await cluster.waitFor('the restart of m2 in its pod', timeout / 3, async () => {
     const pod = await user.client.resource(pods, 'kube-system').get('store-m2')
-    return pod.status?.containerStatuses?.[0]?.restartCount === 1 && pod
+    return pod.status.containerStatuses?.[0]?.restartCount === 1 && pod
   })
-  t.equal(spec?.nodeName, 'n2')
+  t.equal(spec.nodeName, 'n2')
   t.match(
-    spec?.containers[0]?.command?.join(' '),
+    spec.containers[0]?.command?.join(' '),
     /^skedia store --name=m2 .*--initial-cluster-token=REDACTED/,
   )
 })

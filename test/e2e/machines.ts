@@ -196,5 +196,5 @@ export async function serveFrom({ user }: Machine, nodeName: string): Promise<st
     metadata: { name: 'web' },
     spec: { selector: { app: 'web' }, ports: [{ port: 80, targetPort: 8080 }] },
   })
-  return `http://${spec?.clusterIP}/`
+  return `http://${spec.clusterIP}/`
 }

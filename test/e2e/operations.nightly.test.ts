@@ -87,7 +87,7 @@ void t.test(
     t.same(await load.lost(user.client), [])
 
     await cluster.mustSkedia('backup', `${scratch}/backup.tar`)
-    const podCidrOf = async ({ client }: User) => (await client.resource(nodes).get('n2')).spec?.podCIDR
+    const podCidrOf = async ({ client }: User) => (await client.resource(nodes).get('n2')).spec.podCIDR
     const original = await podCidrOf(user)
     await cluster.mustSkedia('down')
     await copy.create('--restore', `${scratch}/backup.tar`)

@@ -169,9 +169,7 @@ void t.test('the old keys are refused on every port after a rotation', { timeout
     [],
     'the pod always had a valid token and CA',
   )
-  t.match((await api.resource(pods, 'default').get('caller')).status?.containerStatuses, [
-    { restartCount: 0 },
-  ])
+  t.match((await api.resource(pods, 'default').get('caller')).status.containerStatuses, [{ restartCount: 0 }])
   const renewed = await first.run('curl', [
     '-fsk',
     '--noproxy',

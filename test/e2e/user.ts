@@ -59,7 +59,7 @@ export class User {
   async readyNodes(): Promise<readonly string[]> {
     const { items } = await this.client.resource(nodes).list()
     return items
-      .filter((node) => node.status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'))
+      .filter((node) => node.status.conditions?.some((one) => one.type === 'Ready' && one.status === 'True'))
       .map((node) => node.metadata.name)
   }
 
@@ -106,13 +106,11 @@ export class User {
   async rolledOut(name: string, timeoutMs = rolloutTimeoutMs): Promise<void> {
     await this.#cluster.waitFor(`rollout of ${name}`, timeoutMs, async () => {
       const deployment = await this.client.resource(deployments, namespace).get(name)
-      const wanted = deployment.spec?.replicas ?? 1
+      const wanted = deployment.spec.replicas
       const status = deployment.status
-      if ((status?.observedGeneration ?? 0) < (deployment.metadata?.generation ?? 0)) return false
+      if ((status.observedGeneration ?? 0) < (deployment.metadata.generation ?? 0)) return false
       return (
-        status?.updatedReplicas === wanted &&
-        status.replicas === wanted &&
-        status.availableReplicas === wanted
+        status.updatedReplicas === wanted && status.replicas === wanted && status.availableReplicas === wanted
       )
     })
     if (this.#kubectl) await this.kubectl('rollout', 'status', `deployment/${name}`, '--timeout=20s')
@@ -120,7 +118,7 @@ export class User {
 
   async podsOf(app: string): Promise<readonly Pod[]> {
     const { items } = await this.client.resource(pods, namespace).list({ labelSelector: `app=${app}` })
-    return items.filter((pod) => pod.metadata?.deletionTimestamp === undefined)
+    return items.filter((pod) => pod.metadata.deletionTimestamp === undefined)
   }
 
   async readyPodsOf(app: string): Promise<readonly Pod[]> {
@@ -129,7 +127,7 @@ export class User {
 
   async clusterIp(service: string): Promise<string> {
     const found = await this.client.resource(services, namespace).get(service)
-    return found.spec?.clusterIP ?? ''
+    return found.spec.clusterIP ?? ''
   }
 
   async #patch(name: string, patch: unknown): Promise<void> {

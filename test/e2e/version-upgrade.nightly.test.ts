@@ -59,7 +59,7 @@ void t.test(
       await site.settle()
       await first.waitFor(`kubelets of ${version}`, 60_000, async () =>
         (await first.user.client.resource(nodes).list()).items.every(
-          ({ status }) => status?.nodeInfo?.kubeletVersion === version,
+          ({ status }) => status.nodeInfo?.kubeletVersion === version,
         ),
       )
       t.same(await runningContainers(worker), containers, `no container was restarted for ${version}`)

@@ -138,18 +138,18 @@ void t.test('every plugin produces the same scores as kube-scheduler', { timeout
     await resource.create(unsaved(drawPod(name)))
     const pod = await cluster.waitFor(`a decision about ${name}`, 90_000, async () => {
       const now = await resource.get(name)
-      return now.status?.conditions !== undefined && now
+      return now.status.conditions !== undefined && now
     })
     const ours = await decideAgain(platform, { client, settings, pod }, AbortSignal.timeout(60_000))
     const logged = loggedScores(readFileSync(`${dir}/theirs.log`, 'utf8'), name)
-    const winner = ours?.fitting.find(({ node }) => node === pod.spec?.nodeName)
-    t.same(ours && scoresOf(ours), logged, `${name} by ${pod.spec?.schedulerName}`)
+    const winner = ours?.fitting.find(({ node }) => node === pod.spec.nodeName)
+    t.same(ours && scoresOf(ours), logged, `${name} by ${pod.spec.schedulerName}`)
     t.same(
       [winner?.node, winner?.total],
-      [pod.spec?.nodeName, ours?.fitting[0]?.total],
+      [pod.spec.nodeName, ours?.fitting[0]?.total],
       "kube-scheduler chose one of Skedia's top-scoring nodes",
     )
-    if (!pod.spec?.nodeName) await resource.delete(name)
+    if (!pod.spec.nodeName) await resource.delete(name)
     compared += logged.length
   }
   t.ok(compared > 1000, `${compared} scores were compared`)

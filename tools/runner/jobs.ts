@@ -47,6 +47,7 @@ const slowTests = new Set([
   'cli/exports/testing.test.ts',
   'test/upstream/cluster/replay.test.ts',
   'test/upstream/oldest.test.ts',
+  'test/upstream/persisted-types.test.ts',
   'test/upstream/upstream.test.ts',
   'kubelet/host/perl.test.ts',
   'tools/runner/nightly-results.test.ts',

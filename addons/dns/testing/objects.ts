@@ -1,15 +1,16 @@
 /** Services and EndpointSlices for DNS tests. */
-import type { Named } from '../../../lib/api/persisted.ts'
-import type { Endpoint, EndpointSlice, Service, ServiceSpec } from '../../../lib/api/types.ts'
+import type { EndpointSlice, Service, Unsaved } from '../../../lib/api/persisted.ts'
+import { persisted } from '../../../lib/api/testing/persisted-meta.ts'
+import type { Endpoint, ServiceSpec } from '../../../lib/api/types.ts'
 
-export function serviceOf(name: string, spec: Partial<ServiceSpec>, namespace = 'default'): Named<Service> {
+export function serviceOf(name: string, spec: Partial<ServiceSpec>, namespace = 'default'): Service {
   const clusterIPs = spec.clusterIP === undefined ? undefined : [spec.clusterIP]
-  return {
+  return persisted<Unsaved<Service>>({
     apiVersion: 'v1',
     kind: 'Service',
     metadata: { name, namespace },
     spec: { type: 'ClusterIP', clusterIPs, ...spec },
-  }
+  })
 }
 
 export function sliceOf(
@@ -17,7 +18,7 @@ export function sliceOf(
   endpoints: readonly (Partial<Endpoint> & { readonly ip: string })[],
   namespace = 'default',
 ): EndpointSlice {
-  return {
+  return persisted<Unsaved<EndpointSlice>>({
     apiVersion: 'discovery.k8s.io/v1',
     kind: 'EndpointSlice',
     metadata: { name: `${service}-1`, namespace, labels: { 'kubernetes.io/service-name': service } },
@@ -28,5 +29,5 @@ export function sliceOf(
       conditions: { ready: true },
       ...rest,
     })),
-  }
+  })
 }

@@ -1,5 +1,7 @@
 /** Services and EndpointSlices for tests. */
-import type { Endpoint, EndpointSlice, Service, ServiceSpec } from '../../../lib/api/types.ts'
+import type { EndpointSlice, Service, Unsaved } from '../../../lib/api/persisted.ts'
+import { persisted } from '../../../lib/api/testing/persisted-meta.ts'
+import type { Endpoint, ServiceSpec } from '../../../lib/api/types.ts'
 
 export interface ServiceShape {
   readonly name: string
@@ -13,7 +15,7 @@ export interface ServiceShape {
 
 export function serviceOf(shape: ServiceShape): Service {
   const { name, clusterIP = '10.96.0.10', port = 80, nodePort, protocol = 'TCP', labels } = shape
-  return {
+  return persisted<Unsaved<Service>>({
     apiVersion: 'v1',
     kind: 'Service',
     metadata: { name, namespace: 'default', labels },
@@ -23,7 +25,7 @@ export function serviceOf(shape: ServiceShape): Service {
       ports: [{ port, protocol, nodePort, targetPort: 8080 }],
       ...shape.spec,
     },
-  }
+  })
 }
 
 export interface EndpointShape {
@@ -41,7 +43,7 @@ export function sliceOf(
   options: { readonly port?: number; readonly protocol?: string; readonly name?: string } = {},
 ): EndpointSlice {
   const { port = 8080, protocol = 'TCP', name = `${service}-slice` } = options
-  return {
+  return persisted<Unsaved<EndpointSlice>>({
     apiVersion: 'discovery.k8s.io/v1',
     kind: 'EndpointSlice',
     metadata: { name, namespace: 'default', labels: { 'kubernetes.io/service-name': service } },
@@ -55,5 +57,5 @@ export function sliceOf(
         hints: zones && { forZones: zones.map((zone) => ({ name: zone })) },
       }),
     ),
-  }
+  })
 }

@@ -4,8 +4,8 @@
  * With `externalTrafficPolicy: Cluster`, a node masquerades what it forwards to another node. So users write
  * ingress policies that admit the nodes' addresses. Such a policy refuses a direct connection from the host.
  */
-import type { NetworkPolicy, Pod } from '../../../lib/api/types.ts'
 import { admitsHost, policyPodOf, type Target } from '../../../addons/proxy/index.ts'
+import type { NetworkPolicy, Pod } from '../../../lib/api/persisted.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 
 export interface IngressView {
@@ -26,7 +26,7 @@ interface Route {
 
 /** Only a policy with an `ipBlock` for ingress can treat the host and a node differently. */
 export function hasIngressBlock({ spec }: NetworkPolicy): boolean {
-  return spec?.ingress?.some(({ from }) => from?.some(({ ipBlock }) => ipBlock)) ?? false
+  return spec.ingress?.some(({ from }) => from?.some(({ ipBlock }) => ipBlock)) ?? false
 }
 
 /**

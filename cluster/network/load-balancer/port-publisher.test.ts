@@ -6,19 +6,21 @@ import { services } from '../../../lib/api/core/service.ts'
 import { endpointSlices } from '../../../lib/api/discovery/endpoint-slice.ts'
 import { networkPolicies } from '../../../lib/api/networking/network-policy.ts'
 import { sliceOf } from '../../../addons/proxy/testing/objects.ts'
-import type { Node, Pod, Service } from '../../../lib/api/persisted.ts'
+import type { Node, Pod, Service, Unsaved } from '../../../lib/api/persisted.ts'
+import { persisted } from '../../../lib/api/testing/persisted-meta.ts'
 import { createEventRecorder, createInformers } from '../../../lib/client/index.ts'
 import { TestWorld } from '../../../lib/client/testing/world.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { startPortPublisher } from './port-publisher.ts'
 import { balancersOf, nameOf, permits, portClaims } from './published-ports.ts'
 
-const serviceOf = (name: string, nodePort: number, protocol = 'TCP'): Service => ({
-  apiVersion: 'v1',
-  kind: 'Service',
-  metadata: { name, namespace: 'default', uid: `uid-${name}`, resourceVersion: '1' },
-  spec: { type: 'NodePort', ports: [{ port: 80, protocol, nodePort }] },
-})
+const serviceOf = (name: string, nodePort: number, protocol = 'TCP'): Service =>
+  persisted<Unsaved<Service>>({
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { name, namespace: 'default', uid: `uid-${name}`, resourceVersion: '1' },
+    spec: { type: 'NodePort', ports: [{ port: 80, protocol, nodePort }] },
+  })
 
 async function setup(seed: bigint) {
   const world = await new TestWorld(seed).serve()
@@ -103,21 +105,22 @@ void t.test('a busy port causes an event and is retried', async (t) => {
   t.equal(world.api.all(events).length, 1)
 })
 
-const balancerOf = (name: string, nodePort: number, more: Service['spec'] = {}): Service => {
+const balancerOf = (name: string, nodePort: number, more: Partial<Service['spec']> = {}): Service => {
   const service = serviceOf(name, nodePort)
   return { ...service, spec: { ...service.spec, type: 'LoadBalancer', ...more } }
 }
 
-const podWith = (hostIP: string): Pod => ({
-  apiVersion: 'v1',
-  kind: 'Pod',
-  metadata: { name: 'agent', namespace: 'default', uid: 'uid-agent', resourceVersion: '1' },
-  spec: {
-    nodeName: 'n1',
-    containers: [{ name: 'c', ports: [{ containerPort: 9000, hostPort: 81, hostIP }] }],
-  },
-  status: { podIP: 'pod' },
-})
+const podWith = (hostIP: string): Pod =>
+  persisted<Unsaved<Pod>>({
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: 'agent', namespace: 'default', uid: 'uid-agent', resourceVersion: '1' },
+    spec: {
+      nodeName: 'n1',
+      containers: [{ name: 'c', ports: [{ containerPort: 9000, hostPort: 81, hostIP }] }],
+    },
+    status: { podIP: 'pod' },
+  })
 
 const portsOf = (host: string, all: readonly Service[], running: readonly Pod[] = []) =>
   portClaims({ host, services: all, pods: running, nodes: [], slices: [] }).map(({ port }) => port)
@@ -257,12 +260,13 @@ void t.test(
   },
 )
 
-const nodeOf = (number: number, labels: Record<string, string> = {}): Node => ({
-  apiVersion: 'v1',
-  kind: 'Node',
-  metadata: { name: `n${number}`, uid: `uid-n${number}`, resourceVersion: '1', labels },
-  status: { addresses: [{ type: 'InternalIP', address: `10.64.0.1${number}` }] },
-})
+const nodeOf = (number: number, labels: Record<string, string> = {}): Node =>
+  persisted<Unsaved<Node>>({
+    apiVersion: 'v1',
+    kind: 'Node',
+    metadata: { name: `n${number}`, uid: `uid-n${number}`, resourceVersion: '1', labels },
+    status: { addresses: [{ type: 'InternalIP', address: `10.64.0.1${number}` }] },
+  })
 
 void t.test("a load balancer's traffic does not enter at an excluded node", async (t) => {
   const label = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }

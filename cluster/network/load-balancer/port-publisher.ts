@@ -10,8 +10,7 @@ import { pods } from '../../../lib/api/core/pod.ts'
 import { services } from '../../../lib/api/core/service.ts'
 import { endpointSlices } from '../../../lib/api/discovery/endpoint-slice.ts'
 import { networkPolicies } from '../../../lib/api/networking/network-policy.ts'
-import type { Node, Pod, Service } from '../../../lib/api/persisted.ts'
-import type { EndpointSlice, NetworkPolicy } from '../../../lib/api/types.ts'
+import type { EndpointSlice, NetworkPolicy, Node, Pod, Service } from '../../../lib/api/persisted.ts'
 import { type EventRecorder, type Informer, type Informers, WorkQueue } from '../../../lib/client/index.ts'
 import { isBalancerNode } from '../../../controllers/cloud/index.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
@@ -216,7 +215,7 @@ class PortPublisher implements Publisher {
       services: this.#services.list().filter(isPublished),
       slices: this.#slices?.list().filter((slice) => this.#isOfPublished(slice)) ?? [],
       nodes: this.#nodes.list(),
-      pods: all.filter(({ spec }) => nodeName === undefined || spec?.nodeName === nodeName),
+      pods: all.filter(({ spec }) => nodeName === undefined || spec.nodeName === nodeName),
       ingress: bridgeAddress && this.#hasIngressBlocks ? { bridgeAddress, policies, pods: all } : undefined,
     }
     const published = Array.from(this.#open.values(), ({ port }) => port)
@@ -280,7 +279,7 @@ class PortPublisher implements Publisher {
 }
 
 function hasHostPort({ spec }: Pod): boolean {
-  const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])]
+  const containers = [...(spec.initContainers ?? []), ...spec.containers]
   return containers.some(({ ports }) => ports?.some(({ hostPort }) => hostPort))
 }
 

@@ -7,8 +7,8 @@
  */
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../../lib/api/meta/ip-address.ts'
-import type { Node, Pod, Service } from '../../../lib/api/persisted.ts'
-import type { EndpointSlice, ServicePort } from '../../../lib/api/types.ts'
+import type { EndpointSlice, Node, Pod, Service } from '../../../lib/api/persisted.ts'
+import type { ServicePort } from '../../../lib/api/types.ts'
 import { isBalancerNode } from '../../../controllers/cloud/index.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { type Address, formatAddress } from '../../../lib/platform/network.ts'
@@ -80,7 +80,7 @@ export function portClaims(
 ): readonly PortClaim[] {
   const destinationOf = destinationsIn(view)
   const ofServices = view.services.flatMap((service) =>
-    (service.spec?.ports ?? []).flatMap((port) =>
+    (service.spec.ports ?? []).flatMap((port) =>
       ofService(view.host, service, port, destinationOf(service, port)),
     ),
   )
@@ -98,9 +98,9 @@ export function portClaims(
 export function balancersOf(view: ClusterView, cidr: string): readonly Balancer[] {
   const destinationOf = destinationsIn(view, isBalancerNode)
   const all = view.services.filter(isBalanced).flatMap((service) => {
-    const address = service.status?.loadBalancer?.ingress?.find(({ ip = '' }) => contains(cidr, ip))?.ip
+    const address = service.status.loadBalancer?.ingress?.find(({ ip = '' }) => contains(cidr, ip))?.ip
     if (address === undefined) return []
-    return (service.spec?.ports ?? []).map((port): Balancer => {
+    return (service.spec.ports ?? []).map((port): Balancer => {
       const { targets, sourceRanges, ...rest } = destinationOf(service, port)
       return {
         ...{ ...rest, address, port: port.port, protocol: protocolOf(port.protocol) },
@@ -113,7 +113,7 @@ export function balancersOf(view: ClusterView, cidr: string): readonly Balancer[
 }
 
 export function isPublished(service: Service): boolean {
-  return isBalanced(service) || (service.spec?.ports ?? []).some(({ nodePort }) => nodePort)
+  return isBalanced(service) || (service.spec.ports ?? []).some(({ nodePort }) => nodePort)
 }
 
 /** The name of a port, such as `127.0.0.1:80/TCP`. */
@@ -130,12 +130,12 @@ export function permits({ sourceRanges }: PublishedPort, client: string): boolea
 
 /** Undefined for a simulated node, whose loopback address would lead back to the host. */
 export function addressOf({ status }: Node): string | undefined {
-  const address = status?.addresses?.find(({ type }) => type === 'InternalIP')?.address
+  const address = status.addresses?.find(({ type }) => type === 'InternalIP')?.address
   return address === undefined || isLoopback(address) ? undefined : address
 }
 
 export function isReady({ status }: Node): boolean {
-  return status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false
+  return status.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false
 }
 
 /** Whether two ports are the same hostPort of one workload, so that either pod will do. */
@@ -179,7 +179,7 @@ function destinationsIn(
     const id = `${metadata.namespace}/${metadata.name}/${protocolOf(protocol)}/${name}`
     const found = resolved.get(id)
     const annotation = metadata.annotations?.['service.beta.kubernetes.io/load-balancer-source-ranges']
-    const ranges = spec?.loadBalancerSourceRanges ?? (annotation ? annotation.split(',') : [])
+    const ranges = spec.loadBalancerSourceRanges ?? (annotation ? annotation.split(',') : [])
     const common = {
       id,
       affinitySeconds: found?.affinitySeconds,
@@ -221,13 +221,11 @@ function ofService(
 
 function ofPod({ host, nodes }: ClusterView, owner: Pod): readonly PortClaim[] {
   const { metadata, spec, status } = owner
-  const ip = status?.podIP
+  const ip = status.podIP
   if (!ip || isPodTerminal(owner)) return []
-  const ports = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].flatMap(
-    (one) => one.ports ?? [],
-  )
+  const ports = [...(spec.initContainers ?? []), ...spec.containers].flatMap((one) => one.ports ?? [])
   return ports
-    .map(({ protocol = 'TCP', hostPort, hostIP = '', containerPort }): PortClaim | undefined => {
+    .map(({ protocol, hostPort, hostIP = '', containerPort }): PortClaim | undefined => {
       if (!hostPort || (protocol !== 'TCP' && protocol !== 'UDP')) return undefined
       // A hostPort with a `hostIP` must not become reachable at other addresses, so it stays on the loopback.
       const isUnbound = ['', '0.0.0.0', '::'].includes(hostIP)
@@ -242,7 +240,7 @@ function ofPod({ host, nodes }: ClusterView, owner: Pod): readonly PortClaim[] {
         affinitySeconds: undefined,
         sourceRanges: [],
       }
-      const node = nodes.find((one) => one.metadata.name === spec?.nodeName)
+      const node = nodes.find((one) => one.metadata.name === spec.nodeName)
       const isLeaving = metadata.deletionTimestamp !== undefined || (node !== undefined && !isReady(node))
       const alternative = portForward(`pod/${metadata.name}`, metadata.namespace, containerPort)
       return { port, owner, alternative, isLeaving }
@@ -275,7 +273,7 @@ function withReplicas(claim: PortClaim, _index: number, all: readonly PortClaim[
 }
 
 function isBalanced({ spec }: Service): boolean {
-  return spec?.type === 'LoadBalancer' && spec.loadBalancerClass === undefined
+  return spec.type === 'LoadBalancer' && spec.loadBalancerClass === undefined
 }
 
 function contains(cidr: string, text: string): boolean {

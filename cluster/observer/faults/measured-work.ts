@@ -1,7 +1,7 @@
 /** Injects a fault into a process other than a store member, and measures when its work resumes. */
 import { isPodReady } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
-import type { Pod } from '../../../lib/api/types.ts'
+import type { Pod } from '../../../lib/api/persisted.ts'
 import { listAll } from '../../../lib/client/index.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
@@ -89,10 +89,10 @@ export async function measureMove<T extends Measured<{ readonly acted: Acted }>>
   { inject, signal }: WorkMeasurement<T>,
 ): Promise<Measured<T>> {
   const { clock } = platform
-  const ownerOf = (pod: Pod) => pod.metadata?.ownerReferences?.find(({ kind }) => kind === 'ReplicaSet')?.uid
-  const isLost = ({ spec }: Pod) => nodes.includes(spec?.nodeName ?? '')
+  const ownerOf = (pod: Pod) => pod.metadata.ownerReferences?.find(({ kind }) => kind === 'ReplicaSet')?.uid
+  const isLost = ({ spec }: Pod) => nodes.includes(spec.nodeName ?? '')
   const toleratedSeconds = ({ spec }: Pod) =>
-    spec?.tolerations?.find(({ key }) => key === 'node.kubernetes.io/unreachable')?.tolerationSeconds ??
+    spec.tolerations?.find(({ key }) => key === 'node.kubernetes.io/unreachable')?.tolerationSeconds ??
     Number.POSITIVE_INFINITY
   const args = argumentsOf(found.cluster.extraArgs?.['controller-manager']).join(' ')
   const notReadyMs =

@@ -152,7 +152,7 @@ export async function readdressNodes(managed: ManagedCluster): Promise<void> {
         network.ipv6 !== undefined,
         numberOf(nodeIdOf(cluster, name)),
       )
-      if (spec?.podCIDR === podCidr) continue
+      if (spec.podCIDR === podCidr) continue
       await api.resource(nodes).delete(name)
       await api.resource(nodes).create({
         apiVersion: 'v1',

@@ -24,7 +24,7 @@ export async function findKeyUsers(api: ApiClient): Promise<KeyUsers> {
     pods: (await podsWithTokens(api)).map(keyOf),
     tokenSecrets: (await tokenSecrets(api)).map(keyOf),
     signingRequests: requests
-      .filter(({ spec, status }) => status?.certificate && spec.signerName.startsWith('kubernetes.io/'))
+      .filter(({ spec, status }) => status.certificate && spec.signerName.startsWith('kubernetes.io/'))
       .map(keyOf),
   }
 }
@@ -88,6 +88,6 @@ async function tokenSecrets(api: ApiClient): Promise<readonly Secret[]> {
 
 async function podsWithTokens(api: ApiClient): Promise<readonly Pod[]> {
   const hasToken = ({ spec }: Pod) =>
-    spec?.volumes?.some(({ projected }) => projected?.sources?.some((source) => source.serviceAccountToken))
+    spec.volumes?.some(({ projected }) => projected?.sources?.some((source) => source.serviceAccountToken))
   return (await listAll(api.resource(pods), {})).items.filter((pod) => !isPodTerminal(pod) && hasToken(pod))
 }

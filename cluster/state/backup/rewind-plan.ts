@@ -3,7 +3,7 @@
  * changes at new revisions. What describes the running processes stays as it is. Pure.
  */
 import { trusted } from '../../../lib/api/meta/json.ts'
-import type { Node, Pod } from '../../../lib/api/types.ts'
+import type { Node, Pod } from '../../../lib/api/persisted.ts'
 import { Slice, type Sliced } from '../../../lib/platform/async/slices.ts'
 import type { KeyValues } from '../../../store/index.ts'
 
@@ -39,7 +39,7 @@ export function restoredOf(saved: KeyValues): Map<string, Uint8Array> {
 /** The same objects without the pods that mount a claim. */
 export function* withoutClaimUsers(objects: KeyValues): Sliced<KeyValues> {
   const mountsClaim = (value: Uint8Array) =>
-    parse<Pod>(value)?.spec?.volumes?.some((volume) => volume.persistentVolumeClaim ?? volume.ephemeral)
+    parse<Pod>(value)?.spec.volumes?.some((volume) => volume.persistentVolumeClaim ?? volume.ephemeral)
   const others = new Map(objects)
   yield* forEach(
     objects,
@@ -109,7 +109,7 @@ function* withRunningParts(current: KeyValues, saved: KeyValues, newUid: () => s
     if (old === undefined) return
     const pod = podAfterReset(parse<Pod>(current.get(key)), old, newUid)
     wanted.set(key, encode(pod))
-    if (pod.metadata?.uid !== old.metadata?.uid) renamed.set(`${old.metadata?.uid}`, `${pod.metadata?.uid}`)
+    if (pod.metadata.uid !== old.metadata.uid) renamed.set(`${old.metadata.uid}`, `${pod.metadata.uid}`)
   })
   // Claims and EndpointSlices refer to pods by uid.
   const rename = (value: Uint8Array) =>
@@ -120,9 +120,9 @@ function* withRunningParts(current: KeyValues, saved: KeyValues, newUid: () => s
 }
 
 function nodeAfterReset(live: Node, old: Node): Node {
-  const { labels, annotations } = old.metadata ?? {}
-  const { taints, unschedulable } = old.spec ?? {}
-  const { capacity, allocatable } = old.status ?? {}
+  const { labels, annotations } = old.metadata
+  const { taints, unschedulable } = old.spec
+  const { capacity, allocatable } = old.status
   return {
     ...live,
     metadata: { ...live.metadata, labels, annotations },
@@ -134,21 +134,21 @@ function nodeAfterReset(live: Node, old: Node): Node {
 /** A kubelet never runs one uid twice, so a pod that has ended or changed comes back as a new one. */
 function podAfterReset(live: Pod | undefined, old: Pod, newUid: () => string): Pod {
   const hasEnded = ({ metadata, status }: Pod) =>
-    metadata?.deletionTimestamp !== undefined || status?.phase === 'Succeeded' || status?.phase === 'Failed'
+    metadata.deletionTimestamp !== undefined || status.phase === 'Succeeded' || status.phase === 'Failed'
   if (hasEnded(old)) return old
   const isSame = live && !hasEnded(live) && JSON.stringify(live.spec) === JSON.stringify(old.spec)
-  const { labels, annotations, ownerReferences, finalizers } = old.metadata ?? {}
+  const { labels, annotations, ownerReferences, finalizers } = old.metadata
   if (isSame)
     return { ...live, metadata: { ...live.metadata, labels, annotations, ownerReferences, finalizers } }
-  const conditions = old.status?.conditions?.filter(({ type }) => type === 'PodScheduled')
-  const { qosClass, resourceClaimStatuses } = old.status ?? {}
+  const conditions = old.status.conditions?.filter(({ type }) => type === 'PodScheduled')
+  const { qosClass, resourceClaimStatuses } = old.status
   const status = { phase: 'Pending', conditions, qosClass, resourceClaimStatuses }
   return { ...old, metadata: { ...old.metadata, uid: newUid() }, status }
 }
 
 /** Undefined for an encrypted object. */
 function uidOf(value: Uint8Array): string | undefined {
-  return parse<Pod>(value)?.metadata?.uid
+  return parse<Pod>(value)?.metadata.uid
 }
 
 function isJson(value: Uint8Array | undefined): value is Uint8Array {

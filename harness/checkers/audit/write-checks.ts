@@ -139,12 +139,12 @@ function mayBeDisruptive(objects: ObjectLog, write: Write, window: Window, error
   const { namespace, name } = write
   const isRunning = objects
     .states(pods, objectKey(namespace, name), window.floor, window.ceiling)
-    .some((pod) => pod?.status?.phase === 'Running' && !pod.metadata.deletionTimestamp)
+    .some((pod) => pod?.status.phase === 'Running' && !pod.metadata.deletionTimestamp)
   const isExhausted = objects
     .versions(podDisruptionBudgets, namespace, window.floor)
     .some(
       ({ metadata, status }) =>
-        !status?.disruptionsAllowed || (status.observedGeneration ?? 0) < (metadata.generation ?? 0),
+        !status.disruptionsAllowed || (status.observedGeneration ?? 0) < (metadata.generation ?? 0),
     )
   return isRunning && isExhausted
 }

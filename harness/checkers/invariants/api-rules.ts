@@ -9,8 +9,8 @@ import { pods } from '../../../lib/api/core/pod.ts'
 import { resourceQuotas } from '../../../lib/api/core/resource-quota.ts'
 import { services } from '../../../lib/api/core/service.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
+import type { PodDisruptionBudget, ResourceQuota, Service } from '../../../lib/api/persisted.ts'
 import { podDisruptionBudgets } from '../../../lib/api/policy/pod-disruption-budget.ts'
-import type { PodDisruptionBudget, ResourceQuota, Service } from '../../../lib/api/types.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import {
   firstProblem,
@@ -31,8 +31,8 @@ export const apiRules: Readonly<Record<string, readonly Rule[]>> = {
   'single binding': [
     onUpdate(pods, ({ spec: before }, { spec: after }) =>
       unless(
-        !before?.nodeName || before.nodeName === after?.nodeName,
-        `was moved from node ${before?.nodeName}`,
+        !before.nodeName || before.nodeName === after.nodeName,
+        `was moved from node ${before.nodeName}`,
       ),
     ),
   ],
@@ -52,17 +52,17 @@ export const apiRules: Readonly<Record<string, readonly Rule[]>> = {
   'disruption budgets': [
     onDelete(pods, (pod, view, { key, causes }) => {
       const isEvicted = causes.length > 0 && causes.every(({ subresource }) => subresource === 'eviction')
-      if (!isEvicted || pod.status?.phase !== 'Running' || !isPodReady(pod)) return undefined
+      if (!isEvicted || pod.status.phase !== 'Running' || !isPodReady(pod)) return undefined
       const createdAt = view.objects.history(pods, key).findLast(({ before }) => !before)?.revision ?? 0
       const budgets = view.lasting(podDisruptionBudgets, pod.metadata.namespace, ({ spec }) =>
-        matchesLabels(labelSelectorFrom(spec?.selector), pod.metadata.labels),
+        matchesLabels(labelSelectorFrom(spec.selector), pod.metadata.labels),
       )
       const isCharged = view.objects.changesOf(podDisruptionBudgets).some((change) => {
-        const chargedAt = change.after?.status?.disruptedPods?.[pod.metadata.name]
+        const chargedAt = change.after?.status.disruptedPods?.[pod.metadata.name]
         if (change.revision <= createdAt || !isDecrement(change) || chargedAt === undefined) return false
         // The apiserver's own writes have no request of their kind as a cause. But a second charge for one
         // name within a second changes only the count, so it can match an open request.
-        return change.causes.length === 0 || chargedAt >= (pod.metadata.creationTimestamp ?? '')
+        return change.causes.length === 0 || chargedAt >= pod.metadata.creationTimestamp
       })
       return unless(
         budgets.length === 0 || isCharged,
@@ -70,8 +70,8 @@ export const apiRules: Readonly<Record<string, readonly Rule[]>> = {
       )
     }),
     onUpdate(podDisruptionBudgets, ({ metadata, status }, _after, _view, change) => {
-      const isCurrent = (status?.observedGeneration ?? 0) >= (metadata.generation ?? 0)
-      const isAllowed = isDecrement(change) && isCurrent && (status?.disruptionsAllowed ?? 0) > 0
+      const isCurrent = (status.observedGeneration ?? 0) >= (metadata.generation ?? 0)
+      const isAllowed = isDecrement(change) && isCurrent && (status.disruptionsAllowed ?? 0) > 0
       return unless(
         change.causes.length > 0 || isAllowed,
         `was charged with the status ${JSON.stringify(status)}`,
@@ -107,12 +107,12 @@ function namespaceProblem({ revision, before, after }: ObjectChange, { objects }
 }
 
 function allocationsOf({ spec }: Service): readonly (string | number)[] {
-  const addresses = (spec?.clusterIPs ?? []).filter((address) => address !== 'None')
-  return [...addresses, ...(spec?.ports ?? []).flatMap(({ nodePort }) => nodePort || [])]
+  const addresses = (spec.clusterIPs ?? []).filter((address) => address !== 'None')
+  return [...addresses, ...(spec.ports ?? []).flatMap(({ nodePort }) => nodePort || [])]
 }
 
 function allocationProblem(service: Service, objects: ObjectLog): Problem {
-  const { type, clusterIP, ports = [] } = service.spec ?? {}
+  const { type, clusterIP, ports = [] } = service.spec
   const own = allocationsOf(service)
   const others = objects.list(services).filter(({ metadata }) => metadata.uid !== service.metadata.uid)
   return (
@@ -137,7 +137,7 @@ export function usageOf(
   objects: ObjectLog,
 ): Readonly<Record<string, number>> {
   // A quota with a scope counts nothing, because the scopes in the workloads match none of their pods.
-  if (spec?.scopeSelector) return { pods: 0 }
+  if (spec.scopeSelector) return { pods: 0 }
   return {
     pods: objects.list(pods, metadata.namespace).filter((pod) => !isPodTerminal(pod) && isLive(pod)).length,
     configmaps: objects.list(configMaps, metadata.namespace).length,
@@ -147,17 +147,17 @@ export function usageOf(
 export function usageProblem(quota: ResourceQuota, objects: ObjectLog): Problem {
   const usage = usageOf(quota, objects)
   const [name, used] =
-    Object.entries(quota.status?.used ?? {}).find(([each, count]) => Number(count) < (usage[each] ?? 0)) ?? []
+    Object.entries(quota.status.used ?? {}).find(([each, count]) => Number(count) < (usage[each] ?? 0)) ?? []
   return name && `counts ${used} ${name}, but there are ${usage[name]}`
 }
 
 function chargeProblem({ status: before }: ResourceQuota, { status: after }: ResourceQuota): Problem {
-  const exceeded = Object.entries(after?.used ?? {}).find(
-    ([name, used]) => used !== before?.used?.[name] && Number(used) > Number(after?.hard?.[name]),
+  const exceeded = Object.entries(after.used ?? {}).find(
+    ([name, used]) => used !== before.used?.[name] && Number(used) > Number(after.hard?.[name]),
   )
   return exceeded && `was charged beyond its limit, to ${exceeded.toReversed().join(' ')}`
 }
 
 function isDecrement({ before, after }: ObjectChange<PodDisruptionBudget>): boolean {
-  return (after?.status?.disruptionsAllowed ?? 0) === (before?.status?.disruptionsAllowed ?? 0) - 1
+  return (after?.status.disruptionsAllowed ?? 0) === (before?.status.disruptionsAllowed ?? 0) - 1
 }

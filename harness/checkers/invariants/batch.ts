@@ -9,7 +9,7 @@ import { pods } from '../../../lib/api/core/pod.ts'
 import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { controllerOf, isControlledBy } from '../../../lib/api/meta/owner.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
-import type { CronJob, Job, Pod } from '../../../lib/api/types.ts'
+import type { CronJob, Job, Pod } from '../../../lib/api/persisted.ts'
 import { keyOf } from '../../../lib/client/index.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import {
@@ -35,12 +35,12 @@ const tracking = 'batch.kubernetes.io/job-tracking'
 const minuteMs = 60_000
 
 const has = ({ status }: Job, ...types: readonly string[]): boolean =>
-  types.some((type) => isConditionTrue(status?.conditions, type))
+  types.some((type) => isConditionTrue(status.conditions, type))
 const isFinished = (job: Job): boolean => has(job, 'Complete', 'Failed')
 const isEnding = (job: Job): boolean => isFinished(job) || has(job, 'FailureTarget', 'SuccessCriteriaMet')
-const isSucceeded = ({ status }: Pod): boolean => status?.phase === 'Succeeded'
-const isExternal = ({ spec }: Job): boolean => spec?.managedBy !== undefined
-const isIndexed = ({ spec }: Job): boolean => spec?.completionMode === 'Indexed'
+const isSucceeded = ({ status }: Pod): boolean => status.phase === 'Succeeded'
+const isExternal = ({ spec }: Job): boolean => spec.managedBy !== undefined
+const isIndexed = ({ spec }: Job): boolean => spec.completionMode === 'Indexed'
 
 /** Each pod is counted at most once, and nothing that was counted is forgotten. */
 function countingProblem(before: Job, after: Job, view: View): Problem {
@@ -60,7 +60,7 @@ function countingProblem(before: Job, after: Job, view: View): Problem {
     .filter(isDefined)
   const failedMax =
     readopted.filter((pod) => !isSucceeded(pod)).length +
-    countUids(isEnding(after) ? ever : ever.filter((pod) => pod.status?.phase === 'Failed' || !isLive(pod)))
+    countUids(isEnding(after) ? ever : ever.filter((pod) => pod.status.phase === 'Failed' || !isLive(pod)))
   return (
     unless(
       succeeded <= countUids(ever.filter(isSucceeded)) + readopted.filter(isSucceeded).length,
@@ -85,7 +85,7 @@ function countingProblem(before: Job, after: Job, view: View): Problem {
 
 /** The limit of active pods. A work queue, without `completions`, starts no pod after its first success. */
 function activeMaxOf(job: Job, view: View): number {
-  const { parallelism = 1, completions, podReplacementPolicy } = job.spec ?? {}
+  const { parallelism, completions, podReplacementPolicy } = job.spec
   const succeeded = totalOf(job, 'succeeded')
   const terminating = view.lasting(
     pods,
@@ -103,18 +103,18 @@ export const jobInvariant: Invariant = {
     onCreate(pods, (pod, view, change) => {
       const running = view
         .owners(jobs, pod)
-        .filter((job) => !job.spec?.suspend && !isEnding(job) && !isExternal(job))
+        .filter((job) => !job.spec.suspend && !isEnding(job) && !isExternal(job))
       const failures = Number(pod.metadata.annotations?.['batch.kubernetes.io/job-index-failure-count'] ?? 0)
       const index = Number(pod.metadata.annotations?.['batch.kubernetes.io/job-completion-index'])
       const limits = running.map((job) => activeMaxOf(job, view))
       return (
         unless(running.length > 0, 'was created for a Job that is not running') ??
         unless(
-          running.some(({ spec }) => failures <= (spec?.backoffLimitPerIndex ?? 0)),
+          running.some(({ spec }) => failures <= (spec.backoffLimitPerIndex ?? 0)),
           'retries its index too often',
         ) ??
         unless(
-          running.some(({ status }) => !indexesOf(status?.completedIndexes).includes(index)),
+          running.some(({ status }) => !indexesOf(status.completedIndexes).includes(index)),
           'repeats an index that has succeeded',
         ) ??
         surplusProblem(change, view, Math.max(...limits))
@@ -139,7 +139,7 @@ export const jobInvariant: Invariant = {
       if (isIndexed(job) && isSucceeded(pod)) return undefined
       if (view.versionsOf(pods, pod).some((each) => failureActionOf(job, each) === 'Ignore')) return undefined
       const isRecorded = history.some((each) =>
-        each?.status?.uncountedTerminatedPods?.[outcome]?.includes(pod.metadata.uid),
+        each?.status.uncountedTerminatedPods?.[outcome]?.includes(pod.metadata.uid),
       )
       // A pod that is being deleted is exempt, because it may have been counted as failed whatever its phase.
       return unless(isRecorded || !isLive(pod), `lost its finalizer before it was recorded as ${outcome}`)
@@ -150,7 +150,7 @@ export const jobInvariant: Invariant = {
       objects.list(jobs).filter((job) => isLive(job) && !isExternal(job)),
       (job) =>
         unless(
-          (isFinished(job) || (job.spec?.suspend && has(job, 'Suspended') && !isEnding(job))) &&
+          (isFinished(job) || (job.spec.suspend && has(job, 'Suspended') && !isEnding(job))) &&
             !podsOf(objects, job).some(isPodActive),
           `is still running: ${JSON.stringify(job.status)}`,
         ),
@@ -161,12 +161,11 @@ export const jobInvariant: Invariant = {
 }
 
 function expiryMs(job: Job): number {
-  const ended = job.status?.conditions?.find(
+  const ended = job.status.conditions?.find(
     ({ type, status }) => ['Complete', 'Failed'].includes(type) && status === 'True',
   )
   return (
-    (parseTime(ended?.lastTransitionTime) ?? Infinity) +
-    (job.spec?.ttlSecondsAfterFinished ?? Infinity) * 1000
+    (parseTime(ended?.lastTransitionTime) ?? Infinity) + (job.spec.ttlSecondsAfterFinished ?? Infinity) * 1000
   )
 }
 
@@ -181,18 +180,18 @@ export const ttlAfterFinishedInvariant: Invariant = {
     ),
 }
 
-const scheduledMsOf = ({ metadata }: Job): number => Number(metadata.name?.split('-').at(-1)) * minuteMs
-const lastRunMs = ({ status }: CronJob): number => parseTime(status?.lastScheduleTime) ?? 0
+const scheduledMsOf = ({ metadata }: Job): number => Number(metadata.name.split('-').at(-1)) * minuteMs
+const lastRunMs = ({ status }: CronJob): number => parseTime(status.lastScheduleTime) ?? 0
 
-const latenessMsMax = ({ spec }: CronJob): number => (spec?.startingDeadlineSeconds ?? Infinity) * 1000
+const latenessMsMax = ({ spec }: CronJob): number => (spec.startingDeadlineSeconds ?? Infinity) * 1000
 const historyLimitOf = ({ spec }: CronJob, outcome: string): number =>
-  outcome === 'Failed' ? (spec?.failedJobsHistoryLimit ?? 1) : (spec?.successfulJobsHistoryLimit ?? 3)
+  outcome === 'Failed' ? spec.failedJobsHistoryLimit : spec.successfulJobsHistoryLimit
 
 /** When the CronJob is due. Workloads schedule only minutes of the first UTC hour, in any time zone. */
 function dueTimesMs({ metadata, spec }: CronJob): number[] {
   const createdMs = parseTime(metadata.creationTimestamp) ?? 0
   const dayMs = createdMs - (createdMs % (1440 * minuteMs))
-  const minutes = spec?.schedule.split(' ')[0]?.split(',') ?? []
+  const minutes = spec.schedule.split(' ')[0]?.split(',') ?? []
   return minutes.map((minute) => dayMs + Number(minute) * minuteMs).filter((dueMs) => dueMs > createdMs)
 }
 
@@ -210,14 +209,14 @@ export const cronJobInvariant: Invariant = {
     }),
     onCreate(jobs, (job, view) => {
       const dueMs = scheduledMsOf(job)
-      const owners = view.owners(cronJobs, job).filter((each) => isLive(each) && !each.spec?.suspend)
+      const owners = view.owners(cronJobs, job).filter((each) => isLive(each) && !each.spec.suspend)
       const running = view.lasting(
         jobs,
         job.metadata.namespace,
         (each) => controllerOf(each)?.uid === controllerOf(job)?.uid && !isFinished(each),
       )
       const isListed = ({ status }: CronJob): boolean =>
-        running.some(({ metadata }) => status?.active?.some(({ uid }) => uid === metadata.uid))
+        running.some(({ metadata }) => status.active?.some(({ uid }) => uid === metadata.uid))
       return (
         unless(
           dueMs <= view.wallMs && owners.some((owner) => dueTimesMs(owner).includes(dueMs)),
@@ -232,14 +231,14 @@ export const cronJobInvariant: Invariant = {
           'has run before',
         ) ??
         unless(
-          owners.some((owner) => owner.spec?.concurrencyPolicy === 'Allow' || !isListed(owner)),
+          owners.some((owner) => owner.spec.concurrencyPolicy === 'Allow' || !isListed(owner)),
           'runs concurrently with another',
         )
       )
     }),
     onDelete(jobs, (job, view) => {
       const owners = view.owners(cronJobs, job)
-      const isReplaced = !isFinished(job) && owners.some(({ spec }) => spec?.concurrencyPolicy === 'Replace')
+      const isReplaced = !isFinished(job) && owners.some(({ spec }) => spec.concurrencyPolicy === 'Replace')
       const outcome = has(job, 'Failed') ? 'Failed' : 'Complete'
       const alike = ownedBy(view.all(jobs, job.metadata.namespace), controllerOf(job)?.uid).filter((each) =>
         has(each, outcome),
@@ -253,7 +252,7 @@ export const cronJobInvariant: Invariant = {
     }),
     onUpdate(cronJobs, (before, after, { objects }) => {
       const lists = ({ status }: CronJob, { metadata }: Job): boolean =>
-        Boolean(status?.active?.some(({ uid }) => uid === metadata.uid))
+        Boolean(status.active?.some(({ uid }) => uid === metadata.uid))
       return (
         unless(lastRunMs(after) >= lastRunMs(before), 'went back to an earlier run') ??
         firstProblem(objects.list(jobs, after.metadata.namespace), (job) =>
@@ -279,10 +278,10 @@ export const cronJobInvariant: Invariant = {
           'keeps too many Jobs',
         ) ??
         unless(
-          cronJob.spec?.suspend || dueMs === 0 || isMissed || (hasRun && lastRunMs(cronJob) === dueMs),
+          cronJob.spec.suspend || dueMs === 0 || isMissed || (hasRun && lastRunMs(cronJob) === dueMs),
           'has a run that is due',
         ) ??
-        unless(!cronJob.status?.active?.length, 'has an active Job')
+        unless(!cronJob.status.active?.length, 'has an active Job')
       )
     }),
 }

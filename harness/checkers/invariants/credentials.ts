@@ -11,14 +11,14 @@ import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { canonicalJson, deepEqual } from '../../../lib/api/meta/json.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
-import { clusterRoles } from '../../../lib/api/rbac/cluster-role.ts'
 import type {
   CertificateSigningRequest,
   ClusterRole,
   ConfigMap,
   Secret,
   ServiceAccount,
-} from '../../../lib/api/types.ts'
+} from '../../../lib/api/persisted.ts'
+import { clusterRoles } from '../../../lib/api/rbac/cluster-role.ts'
 import type { ApiObject } from '../../../lib/client/index.ts'
 import { firstProblem, type Invariant, on, onDelete, onUpdate, unless } from './invariant.ts'
 
@@ -130,7 +130,7 @@ export const bootstrapSignerInvariant: Invariant = {
 }
 
 const has = ({ status }: CertificateSigningRequest, type: string): boolean =>
-  isConditionTrue(status?.conditions, type)
+  isConditionTrue(status.conditions, type)
 
 export const certificateApprovalInvariant: Invariant = {
   rule: 'A certificate request is approved automatically only if it needs no manual approval.',
@@ -158,8 +158,8 @@ export const certificateSigningInvariant: Invariant = {
   safety: [
     onUpdate(certificateSigningRequests, (before, after) =>
       unless(
-        before.status?.certificate === after.status?.certificate ||
-          (!before.status?.certificate && has(before, 'Approved') && !has(before, 'Denied')),
+        before.status.certificate === after.status.certificate ||
+          (!before.status.certificate && has(before, 'Approved') && !has(before, 'Denied')),
         'was signed without approval, or twice',
       ),
     ),
@@ -170,10 +170,8 @@ export const certificateSigningInvariant: Invariant = {
       const isDue = has(request, 'Approved') && signerName.startsWith('kubernetes.io/')
       const isValid = usages?.includes('client auth') === true
       return (
-        unless(
-          Boolean(request.status?.certificate) === (isDue && isValid),
-          'is wrongly signed or unsigned',
-        ) ?? unless(has(request, 'Failed') === (isDue && !isValid), 'has the wrong Failed condition')
+        unless(Boolean(request.status.certificate) === (isDue && isValid), 'is wrongly signed or unsigned') ??
+        unless(has(request, 'Failed') === (isDue && !isValid), 'has the wrong Failed condition')
       )
     }),
 }
@@ -184,7 +182,7 @@ export const certificateCleanerInvariant: Invariant = {
     onDelete(certificateSigningRequests, (request, { wallMs }) =>
       unless(
         ageMs(request, wallMs) >
-          (request.status?.certificate ? (request.spec.expirationSeconds ?? 3600) * 1000 : hourMs),
+          (request.status.certificate ? (request.spec.expirationSeconds ?? 3600) * 1000 : hourMs),
         'was deleted too early',
       ),
     ),

@@ -16,8 +16,7 @@ import { findUntoleratedTaint } from '../../../lib/api/core/taints.ts'
 import { resolveIntOrPercent } from '../../../lib/api/meta/int-or-string.ts'
 import { deepEqual, valueAt } from '../../../lib/api/meta/json.ts'
 import { controllerOf, isControlledBy } from '../../../lib/api/meta/owner.ts'
-import type { Persisted } from '../../../lib/api/persisted.ts'
-import type { DaemonSet, Node, Pod } from '../../../lib/api/types.ts'
+import type { DaemonSet, Node, Pod } from '../../../lib/api/persisted.ts'
 import { keyOf } from '../../../lib/client/index.ts'
 import type { ObjectChange } from '../../../lib/client/model/object-log.ts'
 import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
@@ -48,7 +47,7 @@ import { hashOf, hasLostRevision, historyProblem, historyRule } from './revision
 /** The node that a daemon pod was created for. */
 function targetOf({ spec }: Pod): string {
   const [term] =
-    spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []
+    spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []
   return term?.matchFields?.[0]?.values?.[0] ?? ''
 }
 
@@ -60,19 +59,19 @@ function isEligible({ spec }: DaemonSet, node: Node | undefined, effects: readon
   const isTolerated = (key: string, effect: string): boolean =>
     key === 'node.kubernetes.io/unschedulable' ||
     (key.startsWith('node.kubernetes.io/') && effect === 'NoExecute')
-  const taints = node?.spec?.taints?.filter(({ key, effect }) => !isTolerated(key, effect))
-  const { tolerations, nodeName = node?.metadata.name } = spec?.template.spec ?? {}
+  const taints = node?.spec.taints?.filter(({ key, effect }) => !isTolerated(key, effect))
+  const { tolerations, nodeName = node?.metadata.name } = spec.template.spec
   return (
     node !== undefined &&
     nodeName === node.metadata.name &&
-    matchesRequiredNodeAffinity({ spec: spec?.template.spec }, node) &&
+    matchesRequiredNodeAffinity({ spec: spec.template.spec }, node) &&
     !findUntoleratedTaint(taints, tolerations, effects)
   )
 }
 
 /** The number of additional pods that one node may have. */
-const surgeOf = ({ spec }: DaemonSet): number => (spec?.updateStrategy?.rollingUpdate?.maxSurge ? 1 : 0)
-const isManual = ({ spec }: DaemonSet): boolean => spec?.updateStrategy?.type === 'OnDelete'
+const surgeOf = ({ spec }: DaemonSet): number => (spec.updateStrategy.rollingUpdate?.maxSurge ? 1 : 0)
+const isManual = ({ spec }: DaemonSet): boolean => spec.updateStrategy.type === 'OnDelete'
 
 /**
  * Whether the pod's revision differs from the DaemonSet's template in a field other than the image. That
@@ -84,7 +83,7 @@ function hasOtherTemplate(pod: Pod, set: DaemonSet, { objects }: View): boolean 
     return (
       spec &&
       ['affinity', 'hostNetwork', 'nodeName', 'nodeSelector', 'tolerations'].some(
-        (field) => !deepEqual(valueAt(spec, [field]), valueAt(set.spec?.template.spec, [field])),
+        (field) => !deepEqual(valueAt(spec, [field]), valueAt(set.spec.template.spec, [field])),
       )
     )
   })
@@ -103,7 +102,7 @@ function hasGeneration({ metadata }: Pod, set: DaemonSet): boolean {
 interface Daemons {
   /** Whether the node is eligible in every recent state of the node and of the DaemonSet. */
   readonly isWanted: boolean
-  readonly pods: readonly Persisted<Pod>[]
+  readonly pods: readonly Pod[]
 }
 
 function daemonsOf(view: View, versions: readonly DaemonSet[]): ReadonlyMap<string, Daemons> {
@@ -126,7 +125,7 @@ const mayBeAvailable = (pod: Pod, versions: readonly DaemonSet[], { wallMs }: Vi
   versions.some((set) => isAvailableAt(wallMs, set, pod))
 
 /** Whether the pod was available in every recent state, so that no cache can have shown it otherwise. */
-function isSurelyAvailable(pod: Persisted<Pod>, versions: readonly DaemonSet[], view: View): boolean {
+function isSurelyAvailable(pod: Pod, versions: readonly DaemonSet[], view: View): boolean {
   const isSamePod = (state: Pod, set: DaemonSet): boolean =>
     state.metadata.uid === pod.metadata.uid && isControlledBy(state, set)
   // Leave out the change that is being judged, which may be this pod's deletion.
@@ -145,12 +144,12 @@ function limitOf(
   field: 'maxSurge' | 'maxUnavailable',
   nodeCount: number,
 ): number {
-  const values = versions.map(({ spec }) => spec?.updateStrategy?.rollingUpdate?.[field] ?? 0)
+  const values = versions.map(({ spec }) => spec.updateStrategy.rollingUpdate?.[field] ?? 0)
   return Math.max(1, ...values.map((value) => resolveIntOrPercent(value, nodeCount, true)))
 }
 
 /** A rollout gives up an available pod only within maxUnavailable, and with a surge only for another one. */
-function availabilityProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
+function availabilityProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
   const versions = view.owners(daemonSets, pod)
   const daemons = daemonsOf(view, versions)
   const own = daemons.get(targetOf(pod))
@@ -173,12 +172,12 @@ function availabilityProblem(pod: Persisted<Pod>, view: View, change: ObjectChan
 }
 
 /** Checks maxSurge. A node surges while it has an available old pod, and a new one that is not available. */
-function surgeProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
+function surgeProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
   const versions = view.owners(daemonSets, pod)
   const daemons = daemonsOf(view, versions)
-  const isOld = (each: Persisted<Pod>): boolean =>
+  const isOld = (each: Pod): boolean =>
     imageOf(each) !== imageOf(pod) && isSurelyAvailable(each, versions, view)
-  const isStarting = (each: Persisted<Pod>): boolean => {
+  const isStarting = (each: Pod): boolean => {
     const history = view.objects
       .history(pods, keyOf(each))
       .filter(({ after }) => after?.metadata.uid === each.metadata.uid)
@@ -272,7 +271,7 @@ export const daemonSetInvariant: Invariant = {
           )
         )
       }
-      const { observedGeneration, numberAvailable = 0, numberMisscheduled } = set.status ?? {}
+      const { observedGeneration, numberAvailable = 0, numberMisscheduled } = set.status
       return (
         unless(wanted.every(isServed), 'lacks a current pod on a node') ??
         historyProblem(objects, set) ??

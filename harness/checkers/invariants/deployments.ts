@@ -11,7 +11,8 @@ import { findCondition } from '../../../lib/api/meta/conditions.ts'
 import { resolveIntOrPercent } from '../../../lib/api/meta/int-or-string.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
-import type { Deployment, HPAScalingRules, ReplicaSet } from '../../../lib/api/types.ts'
+import type { Deployment, ReplicaSet } from '../../../lib/api/persisted.ts'
+import type { HPAScalingRules } from '../../../lib/api/types.ts'
 import {
   countUids,
   firstProblem,
@@ -31,15 +32,10 @@ import { replicasOf, wantedImage } from './pod-owners.ts'
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0)
 
 const hasTimedOut = ({ status }: Deployment): boolean =>
-  findCondition(status?.conditions, 'Progressing')?.reason === 'ProgressDeadlineExceeded'
+  findCondition(status.conditions, 'Progressing')?.reason === 'ProgressDeadlineExceeded'
 
 function isComplete(deployment: Deployment): boolean {
-  const {
-    observedGeneration,
-    replicas = 0,
-    updatedReplicas = 0,
-    availableReplicas = 0,
-  } = deployment.status ?? {}
+  const { observedGeneration, replicas = 0, updatedReplicas = 0, availableReplicas = 0 } = deployment.status
   const counts = [replicas, updatedReplicas, availableReplicas]
   return (
     observedGeneration === deployment.metadata.generation &&
@@ -55,7 +51,7 @@ function steadyOwner(view: View, set: ReplicaSet): Deployment | undefined {
   const versions = view.owners(deployments, set)
   const first = versions[0]
   const last = versions.at(-1)
-  if (!first || !last || replicasOf(first) !== replicasOf(last) || last.spec?.paused) return undefined
+  if (!first || !last || replicasOf(first) !== replicasOf(last) || last.spec.paused) return undefined
   const changeCount = (last.metadata.generation ?? 0) - (first.metadata.generation ?? 0)
   const sets = ownedBy(view.all(replicaSets, set.metadata.namespace), last.metadata.uid)
   const isUndisturbed = sets.every(
@@ -86,7 +82,7 @@ function scalingProblem(view: View, set: ReplicaSet, previous: ReplicaSet | unde
   const wanted = replicasOf(deployment)
   const sets = ownedBy(view.objects.list(replicaSets, namespace), uid)
   const old = sets.filter((each) => wantedImage(each) !== wantedImage(deployment))
-  const { type, rollingUpdate } = deployment.spec?.strategy ?? {}
+  const { type, rollingUpdate } = deployment.spec.strategy
   const isGrowing = replicasOf(set) > before
   if (type === 'Recreate') {
     // As upstream, a change of `replicas` first scales the active set, even an old one that was adopted.
@@ -110,7 +106,7 @@ function scalingProblem(view: View, set: ReplicaSet, previous: ReplicaSet | unde
   // Only one set with the wanted template is current. An adopted twin counts as old (kubernetes#40415).
   const availableWith = ({ metadata, status }: ReplicaSet): number =>
     sum(sets.filter((each) => each.metadata.uid !== metadata.uid).map(replicasOf)) +
-    (status?.availableReplicas ?? 0)
+    (status.availableReplicas ?? 0)
   const available = Math.max(sum(old.map(replicasOf)), ...updated.map(availableWith))
   const needed = minAvailableOf(deployment)
   const isOld = wantedImage(set) !== wantedImage(deployment)
@@ -123,13 +119,13 @@ function scalingProblem(view: View, set: ReplicaSet, previous: ReplicaSet | unde
 /** Checks that a step of a rollout leaves enough available pods, even while the spec keeps changing. */
 function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: View): Problem {
   const availableOf = (set: ReplicaSet): number =>
-    Math.min(replicasOf(set), set.status?.availableReplicas ?? 0)
+    Math.min(replicasOf(set), set.status.availableReplicas ?? 0)
   if (availableOf(after) >= availableOf(before)) return undefined
   const { namespace, uid } = after.metadata
   const versions = view.owners(deployments, after)
   const owner = controllerOf(after)?.uid
   const isRolling =
-    versions.length > 0 && versions.every(({ spec }) => !spec?.paused && spec?.strategy?.rollingUpdate)
+    versions.length > 0 && versions.every(({ spec }) => !spec.paused && spec.strategy.rollingUpdate)
   if (!isRolling || isScaling(before, after, view)) return undefined
   const most = new Map<unknown, number>()
   for (const set of ownedBy(view.all(replicaSets, namespace), owner))
@@ -150,7 +146,7 @@ function oldSetCountMax(deployment: Deployment, view: View): number {
 function minAvailableOf(deployment: Deployment): number {
   const wanted = replicasOf(deployment)
   return (
-    wanted - resolveIntOrPercent(deployment.spec?.strategy?.rollingUpdate?.maxUnavailable ?? 0, wanted, false)
+    wanted - resolveIntOrPercent(deployment.spec.strategy.rollingUpdate?.maxUnavailable ?? 0, wanted, false)
   )
 }
 
@@ -160,7 +156,7 @@ export const deploymentInvariant: Invariant = {
     onCreate(replicaSets, (set, view) => {
       const isWanted = view
         .owners(deployments, set)
-        .some((each) => isLive(each) && !each.spec?.paused && wantedImage(each) === wantedImage(set))
+        .some((each) => isLive(each) && !each.spec.paused && wantedImage(each) === wantedImage(set))
       const twins = view.lasting(
         replicaSets,
         set.metadata.namespace,
@@ -178,8 +174,8 @@ export const deploymentInvariant: Invariant = {
     onUpdate(replicaSets, availabilityProblem),
     onUpdate(deployments, (before, after, { wallMs }) => {
       const sinceMs =
-        parseTime(findCondition(before.status?.conditions, 'Progressing')?.lastUpdateTime) ?? wallMs
-      const isLate = wallMs - sinceMs >= (after.spec?.progressDeadlineSeconds ?? 600) * 1000
+        parseTime(findCondition(before.status.conditions, 'Progressing')?.lastUpdateTime) ?? wallMs
+      const isLate = wallMs - sinceMs >= after.spec.progressDeadlineSeconds * 1000
       return unless(
         isLate || hasTimedOut(before) || !hasTimedOut(after),
         'timed out before its progress deadline',
@@ -194,14 +190,14 @@ export const deploymentInvariant: Invariant = {
         (each) =>
           each.metadata.uid !== set.metadata.uid &&
           wantedImage(each) === wantedImage(set) &&
-          (each.metadata.creationTimestamp ?? '') <= (set.metadata.creationTimestamp ?? ''),
+          each.metadata.creationTimestamp <= set.metadata.creationTimestamp,
       )
       const owners = view.owners(deployments, set)
       const isOld = hasOlderTwin || owners.some((each) => wantedImage(each) !== wantedImage(set))
       return (
-        unless(isOld && replicasOf(set) + (set.status?.replicas ?? 0) === 0, 'was deleted while in use') ??
+        unless(isOld && replicasOf(set) + (set.status.replicas ?? 0) === 0, 'was deleted while in use') ??
         unless(
-          owners.some((owner) => oldSetCountMax(owner, view) > (owner.spec?.revisionHistoryLimit ?? 10)),
+          owners.some((owner) => oldSetCountMax(owner, view) > owner.spec.revisionHistoryLimit),
           'was deleted within the revisionHistoryLimit',
         )
       )
@@ -210,8 +206,8 @@ export const deploymentInvariant: Invariant = {
   findWork: (objects) =>
     firstProblem(objects.list(deployments).filter(isLive), (deployment) => {
       const { metadata, spec, status } = deployment
-      if (spec?.paused)
-        return unless(status?.observedGeneration === metadata.generation, 'has an outdated status')
+      if (spec.paused)
+        return unless(status.observedGeneration === metadata.generation, 'has an outdated status')
       const sets = ownedBy(objects.list(replicaSets, metadata.namespace), metadata.uid)
       const old = sets.filter((set) => wantedImage(set) !== wantedImage(deployment))
       const isScaled = sum(sets.map(replicasOf)) === replicasOf(deployment) && sum(old.map(replicasOf)) === 0
@@ -219,7 +215,7 @@ export const deploymentInvariant: Invariant = {
         unless(
           isScaled && isComplete(deployment) && !hasTimedOut(deployment),
           `has not rolled out: ${JSON.stringify({ ...status, conditions: undefined })}`,
-        ) ?? unless(old.length <= (spec?.revisionHistoryLimit ?? 10), 'has too many old ReplicaSets')
+        ) ?? unless(old.length <= spec.revisionHistoryLimit, 'has too many old ReplicaSets')
       )
     }),
 }
@@ -254,8 +250,8 @@ export const autoscalerInvariant: Invariant = {
           .all(horizontalPodAutoscalers, after.metadata.namespace)
           .some(
             ({ spec }) =>
-              spec?.scaleTargetRef.name === after.metadata.name &&
-              replicas >= (spec.minReplicas ?? 1) &&
+              spec.scaleTargetRef.name === after.metadata.name &&
+              replicas >= spec.minReplicas &&
               replicas <= spec.maxReplicas &&
               (step <= stepMaxOf(spec.behavior?.[direction], steps.length === 1) || replicas === spec[limit]),
           )

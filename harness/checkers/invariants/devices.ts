@@ -4,10 +4,11 @@
  */
 import { pods } from '../../../lib/api/core/pod.ts'
 import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import type { Pod } from '../../../lib/api/persisted.ts'
 import { claimNamesOf } from '../../../lib/api/resource/pod-claims.ts'
 import { resourceClaims } from '../../../lib/api/resource/resource-claim.ts'
 import { resourceSlices } from '../../../lib/api/resource/resource-slice.ts'
-import type { Pod, ResourceV1ResourceClaim as Claim } from '../../../lib/api/types.ts'
+import type { ResourceV1ResourceClaim as Claim } from '../../../lib/api/types.ts'
 import {
   firstProblem,
   type Invariant,
@@ -26,9 +27,9 @@ const consumersOf = ({ status }: Claim) => status?.reservedFor ?? []
 /** Whether a device of the pod has binding conditions, which the scheduler awaits in PreBind (KEP-5007). */
 export function waitsForDevices(pod: Pod, view: View): boolean {
   return claimNamesOf(pod)
-    .flatMap((name) => view.states(resourceClaims, pod.metadata?.namespace, name))
+    .flatMap((name) => view.states(resourceClaims, pod.metadata.namespace, name))
     .some((claim) =>
-      claim?.status?.allocation?.devices?.results?.some(({ bindingConditions }) => bindingConditions),
+      claim?.status.allocation?.devices?.results?.some(({ bindingConditions }) => bindingConditions),
     )
 }
 
@@ -42,7 +43,7 @@ export const allocationRules: readonly Rule[] = [
     return unless(!twice, `was allocated ${twice}, which is already allocated`)
   }),
   onUpdate(pods, (before, after, view) => {
-    if (before.spec?.nodeName === after.spec?.nodeName) return undefined
+    if (before.spec.nodeName === after.spec.nodeName) return undefined
     const { namespace, uid } = after.metadata
     const unreserved = claimNamesOf(after).find(
       (name) =>
@@ -62,11 +63,11 @@ export const resourceClaimInvariant: Invariant = {
         .list(pods, after.metadata.namespace)
         .find(
           (pod) =>
-            pod.spec?.nodeName &&
+            pod.spec.nodeName &&
             !isPodTerminal(pod) &&
             isLive(pod) &&
             consumersOf(before).some(({ uid }) => uid === pod.metadata.uid) &&
-            !(consumersOf(after).some(({ uid }) => uid === pod.metadata.uid) && after.status?.allocation),
+            !(consumersOf(after).some(({ uid }) => uid === pod.metadata.uid) && after.status.allocation),
         )
       return unless(!user, `was taken from the running pod ${user?.metadata.name}`)
     }),
@@ -79,7 +80,7 @@ export const resourceClaimInvariant: Invariant = {
           consumersOf(claim).every(({ uid }) => uids.has(uid)),
           'is reserved for a deleted pod',
         ) ??
-        unless(!claim.status?.allocation || consumersOf(claim).length > 0, 'holds devices for no pod') ??
+        unless(!claim.status.allocation || consumersOf(claim).length > 0, 'holds devices for no pod') ??
         unless(isLive(claim) || consumersOf(claim).length > 0, 'is terminating, although no pod uses it')
       )
     }),

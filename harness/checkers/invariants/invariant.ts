@@ -55,7 +55,7 @@ export function on<T extends ApiObject>(
 /** Judges new objects. */
 export function onCreate<T extends ApiObject>(
   kind: Kind<T>,
-  check: (object: Stored<T>, view: View, change: ObjectChange<T>) => Problem,
+  check: (object: NoInfer<Stored<T>>, view: View, change: NoInfer<ObjectChange<T>>) => Problem,
 ): Rule {
   return on(kind, (change, view) =>
     change.after && !change.before ? check(change.after, view, change) : undefined,
@@ -65,7 +65,12 @@ export function onCreate<T extends ApiObject>(
 /** Judges changes of an object that exists afterwards. */
 export function onUpdate<T extends ApiObject>(
   kind: Kind<T>,
-  check: (before: Stored<T>, after: Stored<T>, view: View, change: ObjectChange<T>) => Problem,
+  check: (
+    before: NoInfer<Stored<T>>,
+    after: NoInfer<Stored<T>>,
+    view: View,
+    change: NoInfer<ObjectChange<T>>,
+  ) => Problem,
 ): Rule {
   return on(
     kind,
@@ -76,7 +81,7 @@ export function onUpdate<T extends ApiObject>(
 /** Judges the first step of a deletion. */
 export function onDelete<T extends ApiObject>(
   kind: Kind<T>,
-  check: (object: Stored<T>, view: View, change: ObjectChange<T>) => Problem,
+  check: (object: NoInfer<Stored<T>>, view: View, change: NoInfer<ObjectChange<T>>) => Problem,
 ): Rule {
   return on(kind, (change, view) =>
     change.before && beginsDeletion(change) ? check(change.before, view, change) : undefined,

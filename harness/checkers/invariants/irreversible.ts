@@ -5,7 +5,7 @@
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { trusted, valueAt } from '../../../lib/api/meta/json.ts'
-import type { Job, Namespace, Node, Pod, PodDisruptionBudget } from '../../../lib/api/types.ts'
+import type { Job, Namespace, Node, Pod, PodDisruptionBudget } from '../../../lib/api/persisted.ts'
 import type { ApiObject } from '../../../lib/client/index.ts'
 import type { Write } from '../../../lib/client/model/api-backend.ts'
 import type { ObjectChange } from '../../../lib/client/model/object-log.ts'
@@ -20,20 +20,20 @@ export interface Decision {
 type Test<T> = (before: T, after: T) => boolean
 
 const gains = (type: string): Test<Job | Pod> => {
-  const has = ({ status }: Job | Pod): boolean => isConditionTrue(status?.conditions, type)
+  const has = ({ status }: Job | Pod): boolean => isConditionTrue(status.conditions, type)
   return (before, after) => !has(before) && has(after)
 }
 const changes = (...path: readonly string[]): Test<ApiObject> => {
   return (before, after) => valueAt(before, path) !== valueAt(after, path)
 }
-const isReady = ({ status }: Node): boolean => isConditionTrue(status?.conditions, 'Ready')
-const allowedBy = ({ status }: PodDisruptionBudget): number => status?.disruptionsAllowed ?? 0
+const isReady = ({ status }: Node): boolean => isConditionTrue(status.conditions, 'Ready')
+const allowedBy = ({ status }: PodDisruptionBudget): number => status.disruptionsAllowed ?? 0
 
 /** By kind, the updates whose consequences cannot be taken back. */
 const finalUpdates: Readonly<Record<string, readonly Test<never>[]>> = {
   Job: ['SuccessCriteriaMet', 'FailureTarget', 'Complete', 'Failed'].map(gains),
   Namespace: [
-    (before: Namespace, after: Namespace) => lacksAny(before.spec?.finalizers, after.spec?.finalizers),
+    (before: Namespace, after: Namespace) => lacksAny(before.spec.finalizers, after.spec.finalizers),
   ],
   Node: [(before: Node, after: Node) => isReady(before) && !isReady(after)],
   PersistentVolume: [(_: ApiObject, after: ApiObject) => valueAt(after, ['status', 'phase']) === 'Released'],

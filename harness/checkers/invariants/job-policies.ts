@@ -1,18 +1,18 @@
 /** When a Job must end, and when it must not: its limits, its pod failure policy and its success policy. */
 import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
-import type { Job, Pod } from '../../../lib/api/types.ts'
+import type { Job, Pod } from '../../../lib/api/persisted.ts'
 import { countUids, isLive, type Problem, unless, type View } from './invariant.ts'
 
 export function totalOf({ status }: Job, outcome: 'succeeded' | 'failed'): number {
-  return (status?.[outcome] ?? 0) + (status?.uncountedTerminatedPods?.[outcome]?.length ?? 0)
+  return (status[outcome] ?? 0) + (status.uncountedTerminatedPods?.[outcome]?.length ?? 0)
 }
 
 /** The action of the first rule that matches a failed pod. */
 export function failureActionOf({ spec }: Job, { status }: Pod): string | undefined {
-  if (status?.phase !== 'Failed') return undefined
+  if (status.phase !== 'Failed') return undefined
   const code = status.containerStatuses?.[0]?.state?.terminated?.exitCode
-  const rule = spec?.podFailurePolicy?.rules.find(({ onExitCodes, onPodConditions }) =>
+  const rule = spec.podFailurePolicy?.rules.find(({ onExitCodes, onPodConditions }) =>
     onExitCodes
       ? code && onExitCodes.values.includes(code) === (onExitCodes.operator === 'In')
       : onPodConditions?.some(({ type }) => isConditionTrue(status.conditions, type)),
@@ -30,9 +30,9 @@ export function indexesOf(text: string | undefined): number[] {
 
 /** The reasons to end that follow from the Job's own status. */
 function evidentReasons(job: Job): Readonly<Record<string, unknown>> {
-  const { backoffLimit = 6, maxFailedIndexes = Infinity, completions = 1, successPolicy } = job.spec ?? {}
-  const completed = indexesOf(job.status?.completedIndexes)
-  const lost = indexesOf(job.status?.failedIndexes)
+  const { backoffLimit, maxFailedIndexes = Infinity, completions = 1, successPolicy } = job.spec
+  const completed = indexesOf(job.status.completedIndexes)
+  const lost = indexesOf(job.status.failedIndexes)
   return {
     BackoffLimitExceeded: totalOf(job, 'failed') > backoffLimit,
     MaxFailedIndexesExceeded: lost.length > maxFailedIndexes,
@@ -49,10 +49,10 @@ function evidentReasons(job: Job): Readonly<Record<string, unknown>> {
 export function outcomeProblem(job: Job, ever: readonly Pod[], view: View): Problem {
   const { spec, status } = job
   const deadlineMs =
-    (parseTime(status?.startTime) ?? Infinity) + (spec?.activeDeadlineSeconds ?? Infinity) * 1000
+    (parseTime(status.startTime) ?? Infinity) + (spec.activeDeadlineSeconds ?? Infinity) * 1000
   const evident = evidentReasons(job)
-  const { type, reason } = status?.conditions?.find((each) => each.type !== 'Suspended') ?? {}
-  if (type !== 'FailureTarget' && !spec?.suspend && deadlineMs < view.horizonWallMs)
+  const { type, reason } = status.conditions?.find((each) => each.type !== 'Suspended') ?? {}
+  if (type !== 'FailureTarget' && !spec.suspend && deadlineMs < view.horizonWallMs)
     return 'goes on despite its activeDeadlineSeconds'
   if (reason === undefined) {
     const missed = Object.keys(evident).find((each) => evident[each])
@@ -60,9 +60,9 @@ export function outcomeProblem(job: Job, ever: readonly Pod[], view: View): Prob
   }
   const others: typeof evident = {
     BackoffLimitExceeded:
-      spec?.template.spec?.restartPolicy === 'OnFailure' &&
-      ever.some((pod) => pod.status?.containerStatuses?.[0]?.restartCount),
-    CompletionsReached: totalOf(job, 'succeeded') >= (spec?.completions ?? 1),
+      spec.template.spec.restartPolicy === 'OnFailure' &&
+      ever.some((pod) => pod.status.containerStatuses?.[0]?.restartCount),
+    CompletionsReached: totalOf(job, 'succeeded') >= (spec.completions ?? 1),
     DeadlineExceeded: deadlineMs <= view.wallMs,
     PodFailurePolicy: ever.some((pod) => failureActionOf(job, pod) === 'FailJob'),
   }
@@ -75,18 +75,18 @@ export function outcomeProblem(job: Job, ever: readonly Pod[], view: View): Prob
 
 function failurePolicyProblem(job: Job, ever: readonly Pod[]): Problem {
   const { spec, status } = job
-  const miscounted = status?.uncountedTerminatedPods?.failed?.find((uid) => {
+  const miscounted = status.uncountedTerminatedPods?.failed?.find((uid) => {
     const actions = ever.flatMap((pod) => (pod.metadata.uid === uid && failureActionOf(job, pod)) || [])
     return actions.length > 0 && actions.every((action) => action === 'Ignore' || action === 'FailJob')
   })
-  const premature = indexesOf(status?.failedIndexes).find((index) => {
+  const premature = indexesOf(status.failedIndexes).find((index) => {
     const failed = ever.filter(
       (pod) =>
         pod.metadata.annotations?.['batch.kubernetes.io/job-completion-index'] === String(index) &&
-        (pod.status?.phase === 'Failed' || !isLive(pod)),
+        (pod.status.phase === 'Failed' || !isLive(pod)),
     )
     return (
-      countUids(failed) <= (spec?.backoffLimitPerIndex ?? Infinity) &&
+      countUids(failed) <= (spec.backoffLimitPerIndex ?? Infinity) &&
       !failed.some((pod) => failureActionOf(job, pod) === 'FailIndex')
     )
   })

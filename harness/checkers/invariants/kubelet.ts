@@ -7,8 +7,8 @@ import { nodes } from '../../../lib/api/core/node.ts'
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
-import type { Persisted } from '../../../lib/api/persisted.ts'
-import type { Pod, Probe } from '../../../lib/api/types.ts'
+import type { Pod } from '../../../lib/api/persisted.ts'
+import type { Probe } from '../../../lib/api/types.ts'
 import { keyOf } from '../../../lib/client/index.ts'
 import {
   firstProblem,
@@ -25,13 +25,13 @@ import { crowdingProblem, nodeOf } from './placement.ts'
 
 function statusProblem(before: Pod, after: Pod): Problem {
   const restarts = ({ status }: Pod): number =>
-    (status?.containerStatuses ?? []).reduce((total, each) => total + each.restartCount, 0)
-  const isRunning = after.status?.containerStatuses?.some(({ state }) => state?.running)
-  const hasFailure = after.status?.containerStatuses?.some(({ state }) => state?.terminated?.exitCode !== 0)
+    (status.containerStatuses ?? []).reduce((total, each) => total + each.restartCount, 0)
+  const isRunning = after.status.containerStatuses?.some(({ state }) => state?.running)
+  const hasFailure = after.status.containerStatuses?.some(({ state }) => state?.terminated?.exitCode !== 0)
   return (
     unless(
-      !isPodTerminal(before) || before.status?.phase === after.status?.phase,
-      `left the phase ${before.status?.phase}`,
+      !isPodTerminal(before) || before.status.phase === after.status.phase,
+      `left the phase ${before.status.phase}`,
     ) ??
     unless(restarts(after) >= restarts(before), 'has fewer restarts than before') ??
     unless(
@@ -39,21 +39,21 @@ function statusProblem(before: Pod, after: Pod): Problem {
       'is finished, but running or ready',
     ) ??
     unless(
-      after.status?.phase !== 'Succeeded' || !hasFailure,
+      after.status.phase !== 'Succeeded' || !hasFailure,
       'has succeeded, although a container has not',
     ) ??
     unless(
       !isPodReady(after) ||
-        after.status?.containerStatuses?.every(({ ready, state }) => ready && state?.running),
+        after.status.containerStatuses?.every(({ ready, state }) => ready && state?.running),
       'is ready, although a container is not',
     )
   )
 }
 
 /** Checks a rejection for node affinity. The kubelet rereads its Node first, so no cache excuses it. */
-function rejectionProblem(before: Pod, after: Persisted<Pod>, { objects }: View): Problem {
-  if (after.status?.reason !== 'NodeAffinity' || before.status?.reason === 'NodeAffinity') return undefined
-  const binding = objects.history(pods, keyOf(after)).findLast((change) => !change.before?.spec?.nodeName)
+function rejectionProblem(before: Pod, after: Pod, { objects }: View): Problem {
+  if (after.status.reason !== 'NodeAffinity' || before.status.reason === 'NodeAffinity') return undefined
+  const binding = objects.history(pods, keyOf(after)).findLast((change) => !change.before?.spec.nodeName)
   const states = objects.states(nodes, nodeOf(after), binding?.revision ?? 0)
   return unless(
     states.some((node) => !node || !matchesRequiredNodeAffinity(after, node)),
@@ -65,32 +65,32 @@ const fails = (handler: Pick<Probe, 'exec'> | undefined): boolean => handler?.ex
 
 /** Whether the pod has a failing probe, or a readiness gate, whose condition nothing in a run sets. */
 const isNeverReady = ({ spec }: Pod): boolean =>
-  spec?.readinessGates !== undefined || fails(spec?.containers[0]?.readinessProbe)
+  spec.readinessGates !== undefined || fails(spec.containers[0]?.readinessProbe)
 
 /** Whether a kubelet must reject the pod. Simulated nodes are Linux without AppArmor or these sysctls. */
 function isInadmissible({ spec }: Pod): boolean {
   return Boolean(
-    spec?.os?.name === 'windows' || spec?.securityContext?.sysctls || spec?.securityContext?.appArmorProfile,
+    spec.os?.name === 'windows' || spec.securityContext.sysctls || spec.securityContext.appArmorProfile,
   )
 }
 
 /** Judges what the spec demands of a status. */
 function specProblem(pod: Pod, wallMs: number): Problem {
   const { spec, status } = pod
-  const { started, state } = status?.containerStatuses?.[0] ?? {}
-  const delaySeconds = spec?.containers[0]?.startupProbe?.initialDelaySeconds ?? -Infinity
-  const isRejected = ['PodOSNotSupported', 'SysctlForbidden', 'AppArmor'].includes(status?.reason ?? '')
+  const { started, state } = status.containerStatuses?.[0] ?? {}
+  const delaySeconds = spec.containers[0]?.startupProbe?.initialDelaySeconds ?? -Infinity
+  const isRejected = ['PodOSNotSupported', 'SysctlForbidden', 'AppArmor'].includes(status.reason ?? '')
   return (
     unless(!isInadmissible(pod) || !state?.running, 'runs, although its node cannot admit it') ??
-    unless(!isRejected || isInadmissible(pod), `was rejected for ${status?.reason} without a cause`) ??
+    unless(!isRejected || isInadmissible(pod), `was rejected for ${status.reason} without a cause`) ??
     unless(!isNeverReady(pod) || !isPodReady(pod), 'is ready against its probe or gate') ??
     unless(
       !started || (parseTime(state?.running?.startedAt) ?? 0) + delaySeconds * 1000 <= wallMs,
       'has started before its startup probe',
     ) ??
     unless(
-      !isPodReady(pod) || (status?.podIP === status?.hostIP) === Boolean(spec?.hostNetwork),
-      `has the address ${status?.podIP}, against its hostNetwork`,
+      !isPodReady(pod) || (status.podIP === status.hostIP) === Boolean(spec.hostNetwork),
+      `has the address ${status.podIP}, against its hostNetwork`,
     )
   )
 }
@@ -98,10 +98,10 @@ function specProblem(pod: Pod, wallMs: number): Problem {
 /** Whether the pod ends by itself. */
 function isFinite(pod: Pod): boolean {
   const { spec } = pod
-  const { command, livenessProbe, lifecycle, restartPolicy = spec?.restartPolicy } = spec?.containers[0] ?? {}
+  const { command, livenessProbe, lifecycle, restartPolicy = spec.restartPolicy } = spec.containers[0] ?? {}
   const exits = !command?.includes('serve') || fails(livenessProbe) || fails(lifecycle?.postStart)
   return (
-    (exits && restartPolicy !== 'Always') || spec?.activeDeadlineSeconds !== undefined || isInadmissible(pod)
+    (exits && restartPolicy !== 'Always') || spec.activeDeadlineSeconds !== undefined || isInadmissible(pod)
   )
 }
 
@@ -128,24 +128,24 @@ export const kubeletInvariant: Invariant = {
       if (!isLive(pod)) return 'is terminating'
       if (isPodTerminal(pod) || !objects.get(nodes, nodeOf(pod)) || !hasUsableClaims(objects, pod))
         return undefined
-      const images = pod.status?.containerStatuses?.map(({ image }) => image)
-      const isCurrent = pod.spec?.containers.every(({ image = '' }) => images?.includes(image))
+      const images = pod.status.containerStatuses?.map(({ image }) => image)
+      const isCurrent = pod.spec.containers.every(({ image }) => images?.includes(image))
       const isUp = isNeverReady(pod)
-        ? pod.status?.containerStatuses?.every(({ state }) => state?.running)
+        ? pod.status.containerStatuses?.every(({ state }) => state?.running)
         : isPodReady(pod)
       // Without restarts, a pod stays unready once one of its containers has ended.
       const isDamaged =
-        pod.spec?.restartPolicy === 'Never' &&
-        pod.status?.containerStatuses?.some(({ state }) => state?.terminated)
+        pod.spec.restartPolicy === 'Never' &&
+        pod.status.containerStatuses?.some(({ state }) => state?.terminated)
       return unless(
         !isFinite(pod) && (isDamaged || (isUp && isCurrent)),
-        `is ${pod.status?.phase} and has not reached its final state`,
+        `is ${pod.status.phase} and has not reached its final state`,
       )
     }) ??
     firstProblem(objects.list(nodes), (node) => {
       const admitted = objects
         .list(pods)
-        .filter((pod) => nodeOf(pod) === keyOf(node) && pod.status?.phase === 'Running')
+        .filter((pod) => nodeOf(pod) === keyOf(node) && pod.status.phase === 'Running')
       const problem = crowdingProblem(node, admitted)
       return problem && `has admitted a pod that ${problem}`
     }),

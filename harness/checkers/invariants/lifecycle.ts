@@ -16,8 +16,9 @@ import { findCondition, isConditionTrue } from '../../../lib/api/meta/conditions
 import { controllerOf, parseApiVersion } from '../../../lib/api/meta/owner.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
+import type { Pod, PodDisruptionBudget } from '../../../lib/api/persisted.ts'
 import { podDisruptionBudgets } from '../../../lib/api/policy/pod-disruption-budget.ts'
-import type { OwnerReference, Pod, PodDisruptionBudget } from '../../../lib/api/types.ts'
+import type { OwnerReference } from '../../../lib/api/types.ts'
 import { type ApiObject, objectKey } from '../../../lib/client/index.ts'
 import type { ObjectChange, ObjectLog, Stored } from '../../../lib/client/model/object-log.ts'
 import { widgets } from '../../../lib/client/model/widgets.ts'
@@ -177,10 +178,10 @@ export const namespaceInvariant: Invariant = {
       },
     },
     on(namespaces, ({ key, before, after }, view) => {
-      const conditions = (after ?? before)?.status?.conditions ?? []
+      const conditions = (after ?? before)?.status.conditions ?? []
       const reported = conditions.filter(({ status }) => status === 'True').map(({ type }) => type)
       if (conditions.length === 0) return 'was changed without a report on its content'
-      if (!after?.spec?.finalizers?.length)
+      if (!after?.spec.finalizers?.length)
         return unless(reported.length === 0, `was finalized despite ${reported}`)
       const isExplained = ['NamespaceContentRemaining', 'NamespaceDeletionContentFailure'].some((type) =>
         reported.includes(type),
@@ -251,9 +252,9 @@ export const quotaInvariant: Invariant = {
         secrets: objects.list(secrets, quota.metadata.namespace).length,
       }
       return unless(
-        Object.entries(quota.spec?.hard ?? {}).every(
+        Object.entries(quota.spec.hard ?? {}).every(
           ([name, hard]) =>
-            quota.status?.hard?.[name] === hard && Number(quota.status.used?.[name]) === usage[name],
+            quota.status.hard?.[name] === hard && Number(quota.status.used?.[name]) === usage[name],
         ),
         `has the outdated status ${JSON.stringify(quota.status)}`,
       )
@@ -265,13 +266,13 @@ function isHealthyIn({ spec }: PodDisruptionBudget, pod: Pod): boolean {
     isLive(pod) &&
     !isPodTerminal(pod) &&
     isPodReady(pod) &&
-    matchesLabels(labelSelectorFrom(spec?.selector), pod.metadata.labels)
+    matchesLabels(labelSelectorFrom(spec.selector), pod.metadata.labels)
   )
 }
 
 /** How many healthy pods the budget needs. Undefined if that depends on the scale of a missing owner. */
 function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: ObjectLog): number | undefined {
-  const { minAvailable, maxUnavailable, selector } = spec ?? {}
+  const { minAvailable, maxUnavailable, selector } = spec
   if (typeof minAvailable === 'number') return minAvailable
   const uids = objects
     .list(pods, metadata.namespace)
@@ -280,7 +281,7 @@ function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: Obje
     .filter(isDefined)
   const owners = objects.list(replicaSets).filter((set) => uids.includes(set.metadata.uid))
   if (owners.length < new Set(uids).size) return undefined
-  const scale = owners.reduce((total, set) => total + (set.spec?.replicas ?? 1), 0)
+  const scale = owners.reduce((total, set) => total + set.spec.replicas, 0)
   // Without a scale, nothing says how many pods there should be, so no disruption is allowed.
   if (scale === 0) return Infinity
   return minAvailable === undefined
@@ -292,15 +293,10 @@ export const disruptionInvariant: Invariant = {
   rule: 'A PodDisruptionBudget allows no more disruptions than its healthy pods permit, and remembers each eviction.',
   safety: [
     onUpdate(podDisruptionBudgets, (before, after, view) => {
-      const {
-        currentHealthy = 0,
-        desiredHealthy = 0,
-        disruptionsAllowed = 0,
-        disruptedPods = {},
-      } = after.status ?? {}
+      const { currentHealthy, desiredHealthy, disruptionsAllowed, disruptedPods = {} } = after.status
       const { namespace } = after.metadata
       const isPending = (name: string): boolean =>
-        (parseTime(before.status?.disruptedPods?.[name]) ?? 0) > view.wallMs - 110_000
+        (parseTime(before.status.disruptedPods?.[name]) ?? 0) > view.wallMs - 110_000
       // A pod whose eviction is pending is never healthy, however stale the cache: the controller finds it in
       // `disruptedPods`, or sees it terminate.
       const healthy = view
@@ -310,12 +306,12 @@ export const disruptionInvariant: Invariant = {
       const forgotten = view
         .lasting(pods, namespace, isLive)
         .find(({ metadata: { name } }) => isPending(name) && !disruptedPods[name])
-      const { minAvailable } = after.spec ?? {}
+      const { minAvailable } = after.spec
       // As in Kubernetes, a budget that cannot be computed allows nothing, and keeps its last counts.
       const isFailSafe =
-        after.status?.conditions?.some(({ reason }) => reason === 'SyncFailed') &&
+        after.status.conditions?.some(({ reason }) => reason === 'SyncFailed') &&
         disruptionsAllowed === 0 &&
-        currentHealthy === (before.status?.currentHealthy ?? 0)
+        currentHealthy === (before.status.currentHealthy ?? 0)
       return (
         unless(
           isFailSafe || currentHealthy <= countUids(healthy),
@@ -335,13 +331,8 @@ export const disruptionInvariant: Invariant = {
   ],
   findWork: (objects) =>
     firstProblem(objects.list(podDisruptionBudgets), (budget) => {
-      const {
-        currentHealthy = 0,
-        disruptionsAllowed = 0,
-        disruptedPods,
-        observedGeneration,
-        conditions,
-      } = budget.status ?? {}
+      const { currentHealthy, disruptionsAllowed, disruptedPods, observedGeneration, conditions } =
+        budget.status
       const desired = desiredHealthyOf(budget, objects)
       // Without a scale, Kubernetes keeps the last counts; see `upstream/cluster/transcripts/disruption.txt`.
       if (desired === undefined)

@@ -82,8 +82,8 @@ t.test('an update is irreversible only if something is lost for good', async (t)
     isIrreversible(
       trusted<ObjectChange>({
         kind: { kind },
-        before: { metadata: {}, ...before },
-        after: { metadata: {}, ...after },
+        before: { metadata: {}, spec: {}, status: {}, ...before },
+        after: { metadata: {}, spec: {}, status: {}, ...after },
       }),
     )
   const having = (type: string, status: string): object => ({ status: { conditions: [{ type, status }] } })

@@ -14,10 +14,10 @@ import { claimNameOf, claimNamesOf } from '../../../lib/api/core/volume-claims.t
 import { findCondition, isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { deepEqual } from '../../../lib/api/meta/json.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
-import type { Persisted } from '../../../lib/api/persisted.ts'
+import type { Lease, Node, Pod } from '../../../lib/api/persisted.ts'
 import { podDisruptionBudgets } from '../../../lib/api/policy/pod-disruption-budget.ts'
 import { resourceClaims } from '../../../lib/api/resource/resource-claim.ts'
-import type { Lease, Node, Pod, Taint } from '../../../lib/api/types.ts'
+import type { Taint } from '../../../lib/api/types.ts'
 import { keyOf } from '../../../lib/client/index.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
@@ -38,44 +38,44 @@ import {
 } from './invariant.ts'
 import { crowdingProblem, meetsAffinity, nodeOf, placementProblem, type Surroundings } from './placement.ts'
 
-const isReady = ({ status }: Node): boolean => isConditionTrue(status?.conditions, 'Ready')
+const isReady = ({ status }: Node): boolean => isConditionTrue(status.conditions, 'Ready')
 export const hasKubelet = (objects: ObjectLog, name: string): boolean =>
   objects.history(leases, `kube-node-lease/${name}`).length > 0
-const priorityOf = ({ spec }: Pod): number => spec?.priority ?? 0
+const priorityOf = ({ spec }: Pod): number => spec.priority ?? 0
 const canPreempt = (pod: Pod, victim: Pod): boolean =>
-  pod.spec?.preemptionPolicy !== 'Never' && priorityOf(pod) > priorityOf(victim)
-const hasOtherScheduler = ({ spec }: Pod): boolean => spec?.schedulerName !== 'default-scheduler'
+  pod.spec.preemptionPolicy !== 'Never' && priorityOf(pod) > priorityOf(victim)
+const hasOtherScheduler = ({ spec }: Pod): boolean => spec.schedulerName !== 'default-scheduler'
 const cordonTaint: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' }
 
 function accepts(node: Node | undefined, pod: Pod): boolean {
-  const { tolerations } = pod.spec ?? {}
-  if (!node || (node.spec?.unschedulable && !isTaintTolerated(tolerations, cordonTaint))) return false
+  const { tolerations } = pod.spec
+  if (!node || (node.spec.unschedulable && !isTaintTolerated(tolerations, cordonTaint))) return false
   return (
     matchesRequiredNodeAffinity(pod, node) &&
-    !findUntoleratedTaint(node.spec?.taints, tolerations, ['NoSchedule', 'NoExecute'])
+    !findUntoleratedTaint(node.spec.taints, tolerations, ['NoSchedule', 'NoExecute'])
   )
 }
 
 /** Whether the node affinity of the pod's volumes allows the node. `at` is a revision. */
-function reachesVolumes(objects: ObjectLog, pod: Persisted<Pod>, node: Node, at?: number): boolean {
+function reachesVolumes(objects: ObjectLog, pod: Pod, node: Node, at?: number): boolean {
   return claimNamesOf(pod).every((name) => {
     const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`, at)
-    const volume = objects.get(persistentVolumes, claim?.spec?.volumeName ?? '', at)
+    const volume = objects.get(persistentVolumes, claim?.spec.volumeName ?? '', at)
     const nodeAffinity = {
-      requiredDuringSchedulingIgnoredDuringExecution: volume?.spec?.nodeAffinity?.required,
+      requiredDuringSchedulingIgnoredDuringExecution: volume?.spec.nodeAffinity?.required,
     }
     return matchesRequiredNodeAffinity({ spec: { containers: [], affinity: { nodeAffinity } } }, node)
   })
 }
 
 /** See "a pod waits for a disowned ephemeral claim" in `transcripts/exemptions.txt`. */
-export function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolean {
-  return (pod.spec?.volumes ?? []).every((volume) => {
+export function hasUsableClaims(objects: ObjectLog, pod: Pod): boolean {
+  return (pod.spec.volumes ?? []).every((volume) => {
     const name = claimNameOf(pod, volume)
     if (name === undefined) return true
     const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`)
     if (!claim || (volume.ephemeral && controllerOf(claim)?.uid !== pod.metadata.uid)) return false
-    return isLive(claim) && claim.status?.phase === 'Bound'
+    return isLive(claim) && claim.status.phase === 'Bound'
   })
 }
 
@@ -84,14 +84,14 @@ export function hasUsableClaims(objects: ObjectLog, pod: Persisted<Pod>): boolea
  * See "a pod waits for a terminating device claim" in `transcripts/exemptions.txt`.
  * See "a pod waits for a disowned device claim" in `transcripts/exemptions.txt`.
  */
-function hasUnusableDeviceClaim(objects: ObjectLog, { metadata, status }: Persisted<Pod>): boolean {
-  return (status?.resourceClaimStatuses ?? []).some(({ resourceClaimName }) => {
+function hasUnusableDeviceClaim(objects: ObjectLog, { metadata, status }: Pod): boolean {
+  return (status.resourceClaimStatuses ?? []).some(({ resourceClaimName }) => {
     const claim = objects.get(resourceClaims, `${metadata.namespace}/${resourceClaimName}`)
     return claim !== undefined && (!isLive(claim) || controllerOf(claim)?.uid !== metadata.uid)
   })
 }
 
-function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Pod>): Problem {
+function bindingProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
   if (hasOtherScheduler(pod)) return 'belongs to another scheduler'
   // For a pod with claims, any past state of the node counts. Its binding waits until the claims are bound or
   // attached, long after the node was chosen.
@@ -102,11 +102,11 @@ function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Po
     (name) =>
       !view
         .states(persistentVolumeClaims, pod.metadata.namespace, name)
-        .some((claim) => claim?.spec?.volumeName),
+        .some((claim) => claim?.spec.volumeName),
   )
   if (unbound) return `was bound before its claim ${unbound}`
   const isKnown = (other: Pod): boolean => {
-    const binding = view.objects.history(pods, keyOf(other)).findLast(({ before }) => !before?.spec?.nodeName)
+    const binding = view.objects.history(pods, keyOf(other)).findLast(({ before }) => !before?.spec.nodeName)
     return binding !== undefined && view.isKnown(binding, termOf(change))
   }
   if (![view.horizon, undefined].some((at) => reachesVolumes(view.objects, pod, node, at)))
@@ -117,7 +117,7 @@ function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Po
   // Whether the scheduler's cache may have had the pod on any node. That is not so for a pod that was bound
   // at its first attempt.
   const mayBeAssumed = (each: Pod): boolean =>
-    each.status?.conditions !== undefined || !bound.some(({ metadata }) => metadata.uid === each.metadata.uid)
+    each.status.conditions !== undefined || !bound.some(({ metadata }) => metadata.uid === each.metadata.uid)
   return placementProblem(pod, node, {
     certain: { nodes: view.lasting(nodes, undefined, isLive), pods: bound.filter(isOther) },
     possible: {
@@ -128,7 +128,7 @@ function bindingProblem(pod: Persisted<Pod>, view: View, change: ObjectChange<Po
 }
 
 /** In a cluster at rest, whether the pod fits on the node as it is, or after a preemption. */
-function fits(objects: ObjectLog, pod: Persisted<Pod>, node: Node): boolean {
+function fits(objects: ObjectLog, pod: Pod, node: Node): boolean {
   const among = (others: readonly Pod[]): Surroundings => {
     const seen = { nodes: objects.list(nodes), pods: others }
     return { certain: seen, possible: seen }
@@ -144,14 +144,14 @@ function fits(objects: ObjectLog, pod: Persisted<Pod>, node: Node): boolean {
 }
 
 /** A pod that a budget protects is preempted only if removing the unprotected ones cannot be enough. */
-function budgetProblem(victim: Persisted<Pod>, view: View): Problem {
+function budgetProblem(victim: Pod, view: View): Problem {
   const isProtected = ({ metadata }: Pod): boolean => metadata.labels?.['app'] === protectedApp
   const budgets = view.lasting(podDisruptionBudgets, victim.metadata.namespace, isLive)
   if (!isProtected(victim) || budgets.length === 0) return undefined
   // Pending pods count too, because one may be assumed on the node, or nominated for it.
   const staying = view
     .all(pods)
-    .filter((pod) => ['', nodeOf(victim)].includes(nodeOf(pod)) && (isProtected(pod) || pod.spec?.priority))
+    .filter((pod) => ['', nodeOf(victim)].includes(nodeOf(pod)) && (isProtected(pod) || pod.spec.priority))
   const distinct = new Map(staying.map((pod) => [pod.metadata.uid, pod]))
   return unless(
     crowdingProblem(view.objects.get(nodes, nodeOf(victim)), [...distinct.values()]),
@@ -169,8 +169,8 @@ export const schedulerInvariant: Invariant = {
     onUpdate(pods, (before, { status }) =>
       unless(
         nodeOf(before) === '' ||
-          !status?.nominatedNodeName ||
-          status.nominatedNodeName === before.status?.nominatedNodeName,
+          !status.nominatedNodeName ||
+          status.nominatedNodeName === before.status.nominatedNodeName,
         'was nominated after it was bound',
       ),
     ),
@@ -185,10 +185,10 @@ export const schedulerInvariant: Invariant = {
   findWork: (objects) => {
     const active = objects.list(pods).filter(isPodActive)
     return firstProblem(active, (pod) => {
-      if (nodeOf(pod) !== '' || pod.spec?.schedulingGates?.length || hasUnusableDeviceClaim(objects, pod))
+      if (nodeOf(pod) !== '' || pod.spec.schedulingGates?.length || hasUnusableDeviceClaim(objects, pod))
         return undefined
       if (hasOtherScheduler(pod)) return undefined
-      const condition = findCondition(pod.status?.conditions, 'PodScheduled')
+      const condition = findCondition(pod.status.conditions, 'PodScheduled')
       if (!condition) return 'does not say why it is pending'
       if (condition.reason === 'SchedulerError') return 'has not been tried again after an error'
       if (!hasUsableClaims(objects, pod)) return undefined
@@ -199,12 +199,12 @@ export const schedulerInvariant: Invariant = {
 }
 
 const userTaints = ({ spec }: Node): readonly Taint[] =>
-  (spec?.taints ?? []).filter(({ key }) => !key.startsWith('node.kubernetes.io/'))
+  (spec.taints ?? []).filter(({ key }) => !key.startsWith('node.kubernetes.io/'))
 const hasTaint = ({ spec }: Node, name: string): boolean =>
-  Boolean(spec?.taints?.some(({ key }) => key === `node.kubernetes.io/${name}`))
+  Boolean(spec.taints?.some(({ key }) => key === `node.kubernetes.io/${name}`))
 /** Only a new `renewTime` is a heartbeat. Another edit of the Lease, or its deletion, is not. */
 const isRenewal = ({ before, after }: ObjectChange<Lease>): boolean =>
-  after !== undefined && after.spec?.renewTime !== before?.spec?.renewTime
+  after !== undefined && after.spec.renewTime !== before?.spec.renewTime
 /** The grace period of 50 s, less the rounding of clocks. */
 const silenceMsMin = 49_000
 
@@ -215,7 +215,7 @@ const evictionGapMsMin = 9000
 
 /** The taints that follow from the Ready condition, as `name:effect`. */
 function healthTaints(node: Node | undefined): string[] {
-  return (node?.spec?.taints ?? [])
+  return (node?.spec.taints ?? [])
     .map(({ key, effect }) => {
       const [, name] = /^node\.kubernetes\.io\/(unreachable|not-ready)$/.exec(key) ?? []
       return name ? `${name}:${effect}` : undefined
@@ -257,7 +257,7 @@ function silenceProblem(node: Node, objects: ObjectLog): Problem {
   const ready = objects.list(pods).find((pod) => nodeOf(pod) === node.metadata.name && isPodReady(pod))
   return (
     unless(
-      findCondition(node.status?.conditions, 'Ready')?.status === 'Unknown',
+      findCondition(node.status.conditions, 'Ready')?.status === 'Unknown',
       'is silent, but not Unknown',
     ) ??
     unless(
@@ -308,7 +308,7 @@ export const nodeLifecycleInvariant: Invariant = {
         : unless(
             isReady(node) &&
               healthTaints(node).length === 0 &&
-              hasTaint(node, 'unschedulable') === Boolean(node.spec?.unschedulable),
+              hasTaint(node, 'unschedulable') === Boolean(node.spec.unschedulable),
             'is not ready, or has the wrong taints',
           ),
     ),
@@ -316,10 +316,10 @@ export const nodeLifecycleInvariant: Invariant = {
 
 /** How long the pod may stay on the node. */
 function toleratedMs(node: Node | undefined, { spec }: Pod): number {
-  const limits = (node?.spec?.taints ?? [])
+  const limits = (node?.spec.taints ?? [])
     .filter(({ effect }) => effect === 'NoExecute')
     .map((taint) => {
-      const matching = (spec?.tolerations ?? []).filter((toleration) => toleratesTaint(toleration, taint))
+      const matching = (spec.tolerations ?? []).filter((toleration) => toleratesTaint(toleration, taint))
       return matching.length === 0
         ? 0
         : Math.min(...matching.map(({ tolerationSeconds }) => tolerationSeconds ?? Infinity))
@@ -334,7 +334,7 @@ export const taintEvictionInvariant: Invariant = {
       const history = view.objects
         .history(pods, key)
         .filter(({ after }) => after?.metadata.uid === pod.metadata.uid)
-      if (!history.some(({ after }) => isConditionTrue(after?.status?.conditions, 'DisruptionTarget')))
+      if (!history.some(({ after }) => isConditionTrue(after?.status.conditions, 'DisruptionTarget')))
         return 'was evicted without the condition DisruptionTarget'
       const limitMs = Math.min(
         ...view.states(nodes, undefined, nodeOf(pod)).map((node) => toleratedMs(node, pod)),
@@ -360,7 +360,7 @@ const quarantineMs = 40_000
 const isShutDown = (node: Node | undefined): boolean =>
   node !== undefined &&
   !isReady(node) &&
-  Boolean(node.spec?.taints?.some(({ key }) => key === outOfServiceTaint))
+  Boolean(node.spec.taints?.some(({ key }) => key === outOfServiceTaint))
 
 function abandonmentProblem(pod: Pod, view: View, atMs: number): Problem {
   if (nodeOf(pod) === '') return unless(!isLive(pod), 'was collected, although it can still be scheduled')
@@ -406,13 +406,13 @@ export const nodeIpamInvariant: Invariant = {
   rule: 'Each node has a pod CIDR that no other node has.',
   safety: [
     onUpdate(nodes, (before, after, view, change) => {
-      const range = after.spec?.podCIDR
-      if (before.spec?.podCIDR === range || !view.isKnown(change, termOf(change))) return undefined
+      const range = after.spec.podCIDR
+      if (before.spec.podCIDR === range || !view.isKnown(change, termOf(change))) return undefined
       const holders = view.objects.list(nodes).filter((node) => {
         const allocation = view.objects
           .history(nodes, keyOf(node))
-          .findLast((each) => !each.before?.spec?.podCIDR)
-        return node.spec?.podCIDR === range && allocation && view.isKnown(allocation, termOf(change))
+          .findLast((each) => !each.before?.spec.podCIDR)
+        return node.spec.podCIDR === range && allocation && view.isKnown(allocation, termOf(change))
       })
       return unless(holders.length <= 1, `shares the pod CIDR ${range}`)
     }),

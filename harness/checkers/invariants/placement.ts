@@ -3,13 +3,8 @@ import { matchesRequiredNodeAffinity } from '../../../lib/api/core/node-affinity
 import { findUntoleratedTaint } from '../../../lib/api/core/taints.ts'
 import { parseQuantity, toMilli } from '../../../lib/api/meta/quantity.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
-import type {
-  Container,
-  Node,
-  Pod,
-  PodAffinityTerm,
-  TopologySpreadConstraint,
-} from '../../../lib/api/types.ts'
+import type { Node, Pod } from '../../../lib/api/persisted.ts'
+import type { Container, PodAffinityTerm, TopologySpreadConstraint } from '../../../lib/api/types.ts'
 import { countUids, isLive, type Problem, unless } from './invariant.ts'
 
 /**
@@ -22,14 +17,14 @@ export interface Surroundings {
   readonly possible: Surroundings['certain']
 }
 
-export const nodeOf = ({ spec }: Pod): string => spec?.nodeName ?? ''
+export const nodeOf = ({ spec }: Pod): string => spec.nodeName ?? ''
 
 /** The pod's effective request. No workload has both sidecars and ordinary init containers with requests. */
 function requestOf({ spec }: Pod, resource: string): number {
   const amountOf = (holder: Pick<Container, 'resources'> | undefined): number =>
     toMilli(parseQuantity(holder?.resources?.requests?.[resource] ?? 0))
-  const inits = spec?.initContainers ?? []
-  const lasting = [...(spec?.containers ?? []), ...inits.filter((init) => init.restartPolicy === 'Always')]
+  const inits = spec.initContainers ?? []
+  const lasting = [...spec.containers, ...inits.filter((init) => init.restartPolicy === 'Always')]
   return Math.max(
     amountOf(spec),
     ...inits.map(amountOf),
@@ -51,7 +46,7 @@ export function crowdingProblem(
     (resource) =>
       judged.some((pod) => requestOf(pod, resource) > 0) &&
       together.reduce((total, pod) => total + requestOf(pod, resource), 0) >
-        toMilli(parseQuantity(node?.status?.allocatable?.[resource] ?? 0)),
+        toMilli(parseQuantity(node?.status.allocatable?.[resource] ?? 0)),
   )
   const ports = together.flatMap(hostPortsOf)
   const isShared = (port: string): boolean => ports.indexOf(port) !== ports.lastIndexOf(port)
@@ -62,7 +57,7 @@ export function crowdingProblem(
 }
 
 function hostPortsOf({ spec }: Pod): readonly string[] {
-  const ports = spec?.containers[0]?.ports ?? []
+  const ports = spec.containers[0]?.ports ?? []
   return ports.filter(({ hostPort }) => hostPort).map(({ hostPort, protocol }) => `${hostPort}/${protocol}`)
 }
 
@@ -74,7 +69,7 @@ export function placementProblem(pod: Pod, node: Node, around: Surroundings): Pr
       (term) => selects(term, owner, other) && sharesDomain(term, node, placed, nodes),
     )
   const rival = pods.find((other) => repels(pod, other, other) || repels(other, pod, other))
-  const constraints = pod.spec?.topologySpreadConstraints ?? []
+  const constraints = pod.spec.topologySpreadConstraints ?? []
   return (
     crowdingProblem(node, [pod, ...pods.filter((each) => nodeOf(each) === node.metadata.name)], [pod]) ??
     unless(!rival, `violates an anti-affinity with ${rival?.metadata.name}`) ??
@@ -102,7 +97,7 @@ export function meetsAffinity(pod: Pod, node: Node, { certain, possible }: Surro
 }
 
 function termsOf({ spec }: Pod, type: 'podAffinity' | 'podAntiAffinity'): readonly PodAffinityTerm[] {
-  return spec?.affinity?.[type]?.requiredDuringSchedulingIgnoredDuringExecution ?? []
+  return spec.affinity?.[type]?.requiredDuringSchedulingIgnoredDuringExecution ?? []
 }
 
 /** Whether a term of `owner` selects the pod. The workloads' only `namespaceSelector` selects everything. */
@@ -141,7 +136,7 @@ function skewOf(
     each.metadata.labels?.[topologyKey] !== undefined &&
     (nodeAffinityPolicy === 'Ignore' || matchesRequiredNodeAffinity(pod, each)) &&
     (nodeTaintsPolicy !== 'Honor' ||
-      !findUntoleratedTaint(each.spec?.taints, pod.spec?.tolerations, ['NoSchedule', 'NoExecute']))
+      !findUntoleratedTaint(each.spec.taints, pod.spec.tolerations, ['NoSchedule', 'NoExecute']))
   const countOn = (pods: readonly Pod[], ...names: readonly unknown[]): number =>
     countUids(
       pods.filter((each) => isLive(each) && names.includes(nodeOf(each)) && selects(constraint, pod, each)),

@@ -14,8 +14,8 @@ import { trusted, valueAt } from '../../../lib/api/meta/json.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import { matchesLabels, selectorFromLabels } from '../../../lib/api/meta/selector.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
-import type { Persisted } from '../../../lib/api/persisted.ts'
-import type { Pod, PodTemplateSpec, ReplicaSet } from '../../../lib/api/types.ts'
+import type { Pod, ReplicaSet, Unsaved } from '../../../lib/api/persisted.ts'
+import type { PodTemplateSpec } from '../../../lib/api/types.ts'
 import { type ApiObject, keyOf, objectKey } from '../../../lib/client/index.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
@@ -40,7 +40,7 @@ interface Templated {
   readonly spec?: { readonly template?: PodTemplateSpec | undefined } | undefined
 }
 
-export const imageOf = (pod: Pick<Pod, 'spec'> | undefined): string | undefined =>
+export const imageOf = (pod: Pick<Unsaved<Pod>, 'spec'> | undefined): string | undefined =>
   pod?.spec?.containers[0]?.image
 export const wantedImage = ({ spec }: Templated): string | undefined => imageOf(spec?.template)
 export const replicasOf = (owner: ApiObject): number => Number(valueAt(owner, ['spec', 'replicas']) ?? 1)
@@ -84,7 +84,7 @@ export function surplusProblem(
   change: ObjectChange<Pod>,
   view: View,
   limit: number,
-  counts: (pod: Persisted<Pod>) => boolean = () => true,
+  counts: (pod: Pod) => boolean = () => true,
 ): Problem {
   const term = termOf(change)
   const uid = change.after && controllerOf(change.after)?.uid
@@ -113,11 +113,7 @@ export function surplusProblem(
 }
 
 /** An adoption follows a live read of the owner, so the owner was live after the pod became an orphan. */
-function adoptionProblem<T extends ApiObject>(
-  kind: Kind<T>,
-  pod: Persisted<Pod>,
-  objects: ObjectLog,
-): Problem {
+function adoptionProblem<T extends ApiObject>(kind: Kind<T>, pod: Pod, objects: ObjectLog): Problem {
   const owner = controllerOf(pod)
   const orphaning = objects
     .history(pods, keyOf(pod))
@@ -185,7 +181,7 @@ export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): 
   ]
 }
 
-function replicaInvariant(kind: Kind<ReplicaSet>): Invariant {
+function replicaInvariant(kind: Kind<Unsaved<ReplicaSet>>): Invariant {
   return {
     rule: `A ${kind.kind} creates and deletes only as many pods as its replicas require, and adopts only matching pods while it exists.`,
     safety: [
@@ -193,7 +189,7 @@ function replicaInvariant(kind: Kind<ReplicaSet>): Invariant {
       onCreate(pods, (pod, view, change) => {
         const owners = view.owners(kind, pod)
         // The controller does not count a pod that it is about to release.
-        const isSelected = (each: Persisted<Pod>): boolean =>
+        const isSelected = (each: Pod): boolean =>
           view.versionsOf(pods, each).every((version) => owners.every((owner) => selects(owner, version)))
         return surplusProblem(change, view, Math.max(...owners.map(replicasOf)), isSelected)
       }),
@@ -221,14 +217,9 @@ function replicaInvariant(kind: Kind<ReplicaSet>): Invariant {
         const active = podsOf(objects, set).filter(isPodActive)
         const isFull = objects
           .list(resourceQuotas, namespace)
-          .some(({ status }) => Number(status?.used?.['pods']) >= Number(status?.hard?.['pods']))
+          .some(({ status }) => Number(status.used?.['pods']) >= Number(status.hard?.['pods']))
         const ready = active.filter(isPodReady).length
-        const {
-          replicas = 0,
-          readyReplicas = 0,
-          availableReplicas = 0,
-          observedGeneration,
-        } = set.status ?? {}
+        const { replicas, readyReplicas = 0, availableReplicas = 0, observedGeneration } = set.status
         const orphan = objects
           .list(pods, namespace)
           .find((pod) => isPodActive(pod) && !controllerOf(pod) && selects(set, pod))

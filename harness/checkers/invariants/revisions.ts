@@ -6,7 +6,7 @@ import { pods } from '../../../lib/api/core/pod.ts'
 import type { Kind } from '../../../lib/api/kind.ts'
 import { trusted, valueAt } from '../../../lib/api/meta/json.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
-import type { ControllerRevision, DaemonSet, Pod, StatefulSet } from '../../../lib/api/types.ts'
+import type { ControllerRevision, DaemonSet, Pod, StatefulSet, Unsaved } from '../../../lib/api/persisted.ts'
 import { type ApiObject, objectKey } from '../../../lib/client/index.ts'
 import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { countUids, onDelete, ownedBy, type Problem, type Rule, unless, type View } from './invariant.ts'
@@ -15,10 +15,10 @@ import { podsOf, wantedImage } from './pod-owners.ts'
 export const hashOf = ({ metadata }: Pod): string => metadata.labels?.['controller-revision-hash'] ?? ''
 export const imageIn = ({ data }: ControllerRevision): string | undefined => wantedImage(trusted(data ?? {}))
 const uses = (pod: Pod, { metadata }: ControllerRevision): boolean =>
-  Boolean(metadata.name?.endsWith(hashOf(pod)))
-const limitOf = ({ spec }: StatefulSet | DaemonSet): number => spec?.revisionHistoryLimit ?? 10
+  Boolean(metadata.name.endsWith(hashOf(pod)))
+const limitOf = ({ spec }: StatefulSet | DaemonSet): number => spec.revisionHistoryLimit
 
-export function historyRule<T extends StatefulSet | DaemonSet>(kind: Kind<T>): Rule {
+export function historyRule<T extends Unsaved<StatefulSet | DaemonSet>>(kind: Kind<T>): Rule {
   return onDelete(controllerRevisions, (revision, view) => {
     const { namespace } = revision.metadata
     const sets = view.owners(kind, revision)
@@ -62,7 +62,7 @@ export function hasLostRevision({ metadata }: Pod, set: StatefulSet | DaemonSet,
   // Look at all owners of this name, because a successor adopts the revision but not the `collisionCount`.
   // See "a successor rolls out after a hash collision" in `transcripts/exemptions.txt`.
   const versions = [statefulSets, daemonSets].flatMap((kind) =>
-    view.objects.history<ApiObject>(kind, objectKey(metadata.namespace, set.metadata?.name ?? '')),
+    view.objects.history<ApiObject>(kind, objectKey(metadata.namespace, set.metadata.name)),
   )
   return isLost && versions.some(({ after }) => valueAt(after, ['status', 'collisionCount']))
 }

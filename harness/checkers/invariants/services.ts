@@ -10,7 +10,7 @@ import { endpointSlices } from '../../../lib/api/discovery/endpoint-slice.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../../lib/api/meta/ip-address.ts'
 import { matchesLabels, selectorFromLabels } from '../../../lib/api/meta/selector.ts'
 import { serviceCIDRs } from '../../../lib/api/networking/service-cidr.ts'
-import type { EndpointSlice, Endpoints, Pod, Service, ServiceCIDR } from '../../../lib/api/types.ts'
+import type { Endpoints, EndpointSlice, Pod, Service, ServiceCIDR } from '../../../lib/api/persisted.ts'
 import { type ApiObject, keyOf, splitKey } from '../../../lib/client/index.ts'
 import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import {
@@ -37,13 +37,13 @@ const readyInSlice = (slice: EndpointSlice | undefined): string[] =>
     .flatMap(({ addresses }) => addresses)
 
 function backendsOf(service: Service | undefined, candidates: readonly Pod[]): string[] {
-  const selector = service?.spec?.selector
+  const selector = service?.spec.selector
   const selected = candidates.filter(
     ({ metadata }) => selector && matchesLabels(selectorFromLabels(selector), metadata.labels),
   )
   const isServing = (pod: Pod): boolean =>
-    service?.spec?.publishNotReadyAddresses ? !isPodTerminal(pod) : isLive(pod) && isPodReady(pod)
-  return selected.flatMap((pod) => (isServing(pod) && pod.status?.podIP) || [])
+    service?.spec.publishNotReadyAddresses ? !isPodTerminal(pod) : isLive(pod) && isPodReady(pod)
+  return selected.flatMap((pod) => (isServing(pod) && pod.status.podIP) || [])
 }
 
 function unknownAddressProblem(added: readonly string[], allowed: readonly string[]): Problem {
@@ -75,16 +75,16 @@ function shapeProblem({ spec }: Service, { metadata }: ApiObject, ports: Endpoin
     (list ?? []).map(({ name = '', port, protocol, appProtocol }) =>
       [name, port, protocol, appProtocol].join('/'),
     )
-  const wanted = spec?.ports?.map((each) => ({ ...each, port: Number(each.targetPort) }))
+  const wanted = spec.ports?.map((each) => ({ ...each, port: Number(each.targetPort) }))
   const isHeadless = metadata.labels?.['service.kubernetes.io/headless'] !== undefined
   return (
-    unless(isHeadless === (spec?.clusterIP === 'None'), `has the wrong headless label on ${metadata.name}`) ??
+    unless(isHeadless === (spec.clusterIP === 'None'), `has the wrong headless label on ${metadata.name}`) ??
     (ports?.length ? differenceOf(textsOf(ports), textsOf(wanted)) : undefined)
   )
 }
 
 function hintProblem({ spec }: Service, slice: EndpointSlice): Problem {
-  const isHinted = spec?.trafficDistribution === 'PreferSameNode'
+  const isHinted = spec.trafficDistribution === 'PreferSameNode'
   const wrong = slice.endpoints?.find(
     ({ conditions, hints, nodeName }) =>
       conditions?.ready && hints?.forNodes?.[0]?.name !== (isHinted ? nodeName : undefined),
@@ -93,7 +93,7 @@ function hintProblem({ spec }: Service, slice: EndpointSlice): Problem {
 }
 
 const selecting = (objects: ObjectLog): Service[] =>
-  objects.list(services).filter(({ spec }) => spec?.selector)
+  objects.list(services).filter(({ spec }) => spec.selector)
 
 export const endpointsInvariant: Invariant = {
   rule: "A Service's Endpoints exist as long as it does, and list exactly its pods, each as ready only if it is.",
@@ -162,14 +162,14 @@ export const mirroringInvariant: Invariant = {
       (service) =>
         differenceOf(
           slicedAddresses(objects, service, mirrorManager),
-          service.spec?.selector ? [] : readyIn(objects.get(endpoints, keyOf(service))),
+          service.spec.selector ? [] : readyIn(objects.get(endpoints, keyOf(service))),
         ),
     ),
 }
 
 function isInRange({ spec }: ServiceCIDR, service: Service): boolean {
-  const block = parseIpBlock(spec?.cidrs?.[0] ?? '')
-  const address = parseIpAddress(service.spec?.clusterIP ?? '')
+  const block = parseIpBlock(spec.cidrs?.[0] ?? '')
+  const address = parseIpAddress(service.spec.clusterIP ?? '')
   return block !== undefined && address !== undefined && isInBlock(block, address)
 }
 

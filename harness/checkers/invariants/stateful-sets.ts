@@ -11,8 +11,7 @@ import { pods } from '../../../lib/api/core/pod.ts'
 import { claimNamesOf } from '../../../lib/api/core/volume-claims.ts'
 import { deepEqual } from '../../../lib/api/meta/json.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
-import type { Persisted } from '../../../lib/api/persisted.ts'
-import type { ControllerRevision, Pod, StatefulSet } from '../../../lib/api/types.ts'
+import type { ControllerRevision, Pod, StatefulSet } from '../../../lib/api/persisted.ts'
 import { type ApiObject, objectKey } from '../../../lib/client/index.ts'
 import { type ObjectChange, type ObjectLog, revisionOf } from '../../../lib/client/model/object-log.ts'
 import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
@@ -42,17 +41,17 @@ import {
 import { hashOf, hasLostRevision, historyProblem, historyRule, imageIn } from './revisions.ts'
 
 const ordinalOf = ({ metadata }: ApiObject): number => Number(metadata.name?.split('-').at(-1))
-const startOf = ({ spec }: StatefulSet): number => spec?.ordinals?.start ?? 0
+const startOf = ({ spec }: StatefulSet): number => spec.ordinals?.start ?? 0
 const endOf = (set: StatefulSet): number => startOf(set) + replicasOf(set)
 const wants = (set: StatefulSet, object: ApiObject): boolean =>
   ordinalOf(object) >= startOf(set) && ordinalOf(object) < endOf(set)
 const deletesClaims = ({ spec }: StatefulSet, when: 'whenDeleted' | 'whenScaled'): boolean =>
-  spec?.persistentVolumeClaimRetentionPolicy?.[when] === 'Delete'
-const isOrdered = ({ spec }: StatefulSet): boolean => spec?.podManagementPolicy !== 'Parallel'
+  spec.persistentVolumeClaimRetentionPolicy?.[when] === 'Delete'
+const isOrdered = ({ spec }: StatefulSet): boolean => spec.podManagementPolicy !== 'Parallel'
 
 /** The first ordinal that the rolling update replaces. */
 function partitionOf(set: StatefulSet): number {
-  const { type, rollingUpdate } = set.spec?.updateStrategy ?? {}
+  const { type, rollingUpdate } = set.spec.updateStrategy
   return type === 'OnDelete' ? Infinity : startOf(set) + (rollingUpdate?.partition ?? 0)
 }
 
@@ -84,7 +83,7 @@ function orderProblem(view: View, set: StatefulSet, end: number, except?: string
 
 /** An update goes from the highest ordinal down, also with `podManagementPolicy: Parallel`. */
 function updateProblem(view: View, set: StatefulSet, pod: Pod, change: ObjectChange<Pod>): Problem {
-  const limit = Number(set.spec?.updateStrategy?.rollingUpdate?.maxUnavailable ?? 1)
+  const limit = Number(set.spec.updateStrategy.rollingUpdate?.maxUnavailable ?? 1)
   const deleted = view.isKnown(change, termOf(change)) ? knownDeletions(change, view) : undefined
   const count = unavailableIn(view, set, [ordinalOf(pod) + 1, endOf(set)], deleted).length + 1
   sometimes('limits: a StatefulSet updates several pods at once', count > 1)
@@ -97,7 +96,7 @@ function updateProblem(view: View, set: StatefulSet, pod: Pod, change: ObjectCha
 /** The recent states of the set's `currentRevision`. Undefined where it was missing or had another owner. */
 function currentRevisions(view: View, { metadata, status }: StatefulSet): (ControllerRevision | undefined)[] {
   return view
-    .states(controllerRevisions, metadata.namespace, status?.currentRevision ?? '')
+    .states(controllerRevisions, metadata.namespace, status.currentRevision ?? '')
     .map((each) => (each && controllerOf(each)?.uid === metadata.uid ? each : undefined))
 }
 
@@ -125,9 +124,9 @@ function revisionProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Probl
     .filter((set) => revisionOf(set) >= revisionOf(report?.before ?? set))
   return problemOfAll(sets, (set) => {
     const isUpdated = imageOf(pod) === wantedImage(set)
-    if (set.spec?.updateStrategy?.type === 'OnDelete' || ordinalOf(pod) >= partitionOf(set))
+    if (set.spec.updateStrategy.type === 'OnDelete' || ordinalOf(pod) >= partitionOf(set))
       return unless(isUpdated, 'was created from an outdated template')
-    const name = set.status?.currentRevision
+    const name = set.status.currentRevision
     const history = view.objects.history(controllerRevisions, objectKey(set.metadata.namespace, name ?? ''))
     const isCached =
       cached &&
@@ -142,14 +141,11 @@ function revisionProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Probl
   })
 }
 
-function identityProblem(view: View, { spec }: StatefulSet, pod: Persisted<Pod>): Problem {
+function identityProblem(view: View, { spec }: StatefulSet, pod: Pod): Problem {
   const { namespace, name } = pod.metadata
-  const claims = (spec?.volumeClaimTemplates ?? []).map(({ metadata }) => `${metadata.name}-${name}`)
+  const claims = (spec.volumeClaimTemplates ?? []).map(({ metadata }) => `${metadata.name}-${name}`)
   return (
-    unless(
-      pod.spec?.hostname === name && pod.spec.subdomain === spec?.serviceName,
-      'has the wrong DNS name',
-    ) ??
+    unless(pod.spec.hostname === name && pod.spec.subdomain === spec.serviceName, 'has the wrong DNS name') ??
     unless(deepEqual(claimNamesOf(pod), claims), 'has the wrong claims') ??
     unless(
       claims.every((claim) => view.states(persistentVolumeClaims, namespace, claim).some(isLive)),
@@ -183,7 +179,7 @@ const claimOwnerRule = on(persistentVolumeClaims, ({ before, after }, view) => {
 
 function retentionProblem(objects: ObjectLog, set: StatefulSet): Problem {
   const owner = deletesClaims(set, 'whenDeleted') ? set.metadata.uid : undefined
-  const wrong = (set.spec?.volumeClaimTemplates ?? [])
+  const wrong = (set.spec.volumeClaimTemplates ?? [])
     .flatMap(({ metadata }) => podsOf(objects, set).map((pod) => `${metadata.name}-${pod.metadata.name}`))
     .find((name) => {
       const claim = objects.get(persistentVolumeClaims, objectKey(set.metadata.namespace, name))
@@ -205,9 +201,9 @@ export const statefulSetInvariant: Invariant = {
     onCreate(pods, revisionProblem),
     onUpdate(statefulSets, (before, after, view) =>
       unless(
-        before.status?.currentRevision === after.status?.currentRevision ||
+        before.status.currentRevision === after.status.currentRevision ||
           currentRevisions(view, before).includes(undefined) ||
-          [after.status?.updatedReplicas, after.status?.readyReplicas].every(
+          [after.status.updatedReplicas, after.status.readyReplicas].every(
             (count = 0) => count === replicasOf(after),
           ),
         'changed its current revision before the rollout had ended',
@@ -226,7 +222,7 @@ export const statefulSetInvariant: Invariant = {
       const sets = view.owners(statefulSets, pod)
       const ordinal = ordinalOf(pod)
       if (sets.length === 0 || isPodTerminal(pod)) return undefined
-      if (pod.spec?.nodeName && !change.after?.metadata.deletionGracePeriodSeconds)
+      if (pod.spec.nodeName && !change.after?.metadata.deletionGracePeriodSeconds)
         return 'was deleted without a grace period'
       if (!sets.every((each) => wants(each, pod))) return undefined
       const isOutdated = sets.some(
@@ -243,8 +239,8 @@ export const statefulSetInvariant: Invariant = {
       const owned = podsOf(objects, set)
       const wanted = replicasOf(set)
       // The claims of the workloads never bind, so a pod with claims never becomes ready.
-      const hasClaims = set.spec?.volumeClaimTemplates !== undefined
-      const { observedGeneration, availableReplicas = 0 } = set.status ?? {}
+      const hasClaims = set.spec.volumeClaimTemplates !== undefined
+      const { observedGeneration, availableReplicas = 0 } = set.status
       return (
         unless(
           owned.length === wanted && owned.every((pod) => wants(set, pod) && (hasClaims || isPodReady(pod))),
@@ -257,7 +253,7 @@ export const statefulSetInvariant: Invariant = {
         unless(
           objects.get(
             controllerRevisions,
-            objectKey(set.metadata.namespace, set.status?.updateRevision ?? ''),
+            objectKey(set.metadata.namespace, set.status.updateRevision ?? ''),
           ),
           'lacks its revision',
         ) ??

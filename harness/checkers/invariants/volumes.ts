@@ -9,11 +9,15 @@ import { claimProtection, volumeProtection } from '../../../lib/api/core/volume-
 import { valueAt } from '../../../lib/api/meta/json.ts'
 import { parseQuantity, toNumber } from '../../../lib/api/meta/quantity.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
-import type { PersistentVolumeClaim, Pod, VolumeAttachment } from '../../../lib/api/persisted.ts'
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Pod,
+  VolumeAttachment,
+} from '../../../lib/api/persisted.ts'
 import { uniqueVolumeName } from '../../../lib/api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../../lib/api/storage/volume-attachment.ts'
 import { volumeAttributesClasses } from '../../../lib/api/storage/volume-attributes-class.ts'
-import type { PersistentVolume } from '../../../lib/api/types.ts'
 import { keyOf } from '../../../lib/client/index.ts'
 import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { csiClass } from './workload-names.ts'
@@ -35,19 +39,18 @@ const bytesOf = (amounts: Readonly<Record<string, string | number>> | undefined)
   toNumber(parseQuantity(amounts?.['storage'] ?? 0))
 
 function claimOf(objects: ObjectLog, { spec }: PersistentVolume): PersistentVolumeClaim | undefined {
-  const claim = objects.get(persistentVolumeClaims, `${spec?.claimRef?.namespace}/${spec?.claimRef?.name}`)
-  return claim?.metadata.uid === spec?.claimRef?.uid ? claim : undefined
+  const claim = objects.get(persistentVolumeClaims, `${spec.claimRef?.namespace}/${spec.claimRef?.name}`)
+  return claim?.metadata.uid === spec.claimRef?.uid ? claim : undefined
 }
 
 function fits({ metadata, spec: volume }: PersistentVolume, { spec: claim }: PersistentVolumeClaim): boolean {
   return (
-    volume?.storageClassName === claim?.storageClassName &&
-    (volume?.claimRef !== undefined ||
-      volume?.volumeAttributesClassName === claim?.volumeAttributesClassName) &&
-    volume?.volumeMode === claim?.volumeMode &&
-    (claim?.accessModes ?? []).every((mode) => volume?.accessModes?.includes(mode)) &&
-    matchesLabels(labelSelectorFrom(claim?.selector ?? {}), metadata.labels) &&
-    bytesOf(volume?.capacity) >= bytesOf(claim?.resources?.requests)
+    volume.storageClassName === claim.storageClassName &&
+    (volume.claimRef !== undefined || volume.volumeAttributesClassName === claim.volumeAttributesClassName) &&
+    volume.volumeMode === claim.volumeMode &&
+    claim.accessModes.every((mode) => volume.accessModes.includes(mode)) &&
+    matchesLabels(labelSelectorFrom(claim.selector ?? {}), metadata.labels) &&
+    bytesOf(volume.capacity) >= bytesOf(claim.resources.requests)
   )
 }
 
@@ -55,27 +58,27 @@ export const binderInvariant: Invariant = {
   rule: 'A claim is bound to a fitting volume that is reserved for it, and the volume is released only when the claim is gone.',
   safety: [
     onUpdate(persistentVolumeClaims, (before, after, view) => {
-      const name = after.spec?.volumeName
-      if (!name || before.spec?.volumeName) return undefined
+      const name = after.spec.volumeName
+      if (!name || before.spec.volumeName) return undefined
       const volumes = view.states(persistentVolumes, undefined, name)
       return unless(
-        volumes.some((each) => each && each.spec?.claimRef?.uid === after.metadata.uid && fits(each, after)),
+        volumes.some((each) => each && each.spec.claimRef?.uid === after.metadata.uid && fits(each, after)),
         `was bound to ${name}, which is not reserved for it or does not fit`,
       )
     }),
     onUpdate(persistentVolumes, (before, after, { objects }) => {
       const claim = claimOf(objects, before)
-      const isInUse = claim?.spec?.volumeName === before.metadata.name
+      const isInUse = claim?.spec.volumeName === before.metadata.name
       return (
         unless(
-          !isInUse || after.spec?.claimRef?.uid === claim?.metadata.uid,
+          !isInUse || after.spec.claimRef?.uid === claim?.metadata.uid,
           `was taken from the claim ${claim?.metadata.name}`,
-        ) ?? unless(after.status?.phase !== 'Released' || !claim, 'was released while its claim exists')
+        ) ?? unless(after.status.phase !== 'Released' || !claim, 'was released while its claim exists')
       )
     }),
     onDelete(persistentVolumes, (volume, { objects }) =>
       unless(
-        volume.spec?.persistentVolumeReclaimPolicy === 'Delete' && !claimOf(objects, volume),
+        volume.spec.persistentVolumeReclaimPolicy === 'Delete' && !claimOf(objects, volume),
         'was deleted against its reclaim policy',
       ),
     ),
@@ -91,7 +94,7 @@ export const binderInvariant: Invariant = {
       )
     const policies = view
       .states(persistentVolumes, undefined, name)
-      .map((each) => each?.spec?.persistentVolumeReclaimPolicy)
+      .map((each) => each?.spec.persistentVolumeReclaimPolicy)
     return unless(
       method !== 'DeleteVolume' || policies.includes('Delete'),
       `delete ${name}, whose reclaim policy is ${policies.at(-1)}`,
@@ -99,27 +102,27 @@ export const binderInvariant: Invariant = {
   },
   findWork: (objects) =>
     firstProblem(objects.list(persistentVolumeClaims).filter(isLive), (claim) => {
-      const { volumeName, storageClassName } = claim.spec ?? {}
+      const { volumeName, storageClassName } = claim.spec
       if (!volumeName) {
         const free = objects
           .list(persistentVolumes)
-          .find((volume) => isLive(volume) && !volume.spec?.claimRef && fits(volume, claim))
+          .find((volume) => isLive(volume) && !volume.spec.claimRef && fits(volume, claim))
         if (storageClassName === csiClass) return 'has not been provisioned'
         return unless(!free || storageClassName === 'delayed', `could be bound to ${free?.metadata.name}`)
       }
       const volume = objects.get(persistentVolumes, volumeName)
       const phase = volume && claimOf(objects, volume) === claim ? 'Bound' : 'Lost'
-      return unless(claim.status?.phase === phase, `should be ${phase}`)
+      return unless(claim.status.phase === phase, `should be ${phase}`)
     }) ??
     firstProblem(objects.list(persistentVolumes), (volume) => {
       const claim = claimOf(objects, volume)
       if (claim && !isLive(claim)) return undefined
-      if (!claim && volume.spec?.persistentVolumeReclaimPolicy === 'Delete') return 'has not been deleted'
+      if (!claim && volume.spec.persistentVolumeReclaimPolicy === 'Delete') return 'has not been deleted'
       // A failed deletion stays visible after a change to Retain (pv_controller.go, syncVolume).
-      if (!claim && volume.spec?.claimRef && volume.status?.phase === 'Failed') return undefined
-      const phase = volume.spec?.claimRef ? (claim ? 'Bound' : 'Released') : 'Available'
+      if (!claim && volume.spec.claimRef && volume.status.phase === 'Failed') return undefined
+      const phase = volume.spec.claimRef ? (claim ? 'Bound' : 'Released') : 'Available'
       return unless(
-        volume.status?.phase === phase && (!claim || claim.spec?.volumeName === volume.metadata.name),
+        volume.status.phase === phase && (!claim || claim.spec.volumeName === volume.metadata.name),
         `should be ${phase}`,
       )
     }),
@@ -131,7 +134,7 @@ export const volumeProtectionInvariant: Invariant = {
     on(persistentVolumes, (change) =>
       unless(
         !removesFinalizer(change, volumeProtection) ||
-          (!isLive(change.before) && change.before?.status?.phase !== 'Bound'),
+          (!isLive(change.before) && change.before?.status.phase !== 'Bound'),
         'lost its protection while in use',
       ),
     ),
@@ -140,13 +143,13 @@ export const volumeProtectionInvariant: Invariant = {
     firstProblem(objects.list(persistentVolumes), (volume) =>
       isLive(volume)
         ? unless(volume.metadata.finalizers?.includes(volumeProtection), 'is not protected')
-        : unless(volume.status?.phase === 'Bound', 'is terminating'),
+        : unless(volume.status.phase === 'Bound', 'is terminating'),
     ),
 }
 
 function uses(pod: Pod, { metadata }: PersistentVolumeClaim): boolean {
   return (
-    Boolean(pod.spec?.nodeName) &&
+    Boolean(pod.spec.nodeName) &&
     pod.metadata.namespace === metadata.namespace &&
     claimNamesOf(pod).includes(metadata.name)
   )
@@ -185,7 +188,7 @@ export const claimProtectionInvariant: Invariant = {
 }
 
 function ephemeralClaimsOf(pod: Pod): readonly string[] {
-  return (pod.spec?.volumes ?? []).flatMap((volume) => (volume.ephemeral && claimNameOf(pod, volume)) || [])
+  return (pod.spec.volumes ?? []).flatMap((volume) => (volume.ephemeral && claimNameOf(pod, volume)) || [])
 }
 
 export const ephemeralVolumeInvariant: Invariant = {
@@ -215,11 +218,11 @@ export const expanderInvariant: Invariant = {
   rule: 'A volume grows only at the request of its claim, and never shrinks.',
   safety: [
     onUpdate(persistentVolumes, (before, after) =>
-      unless(bytesOf(after.spec?.capacity) >= bytesOf(before.spec?.capacity), 'has shrunk'),
+      unless(bytesOf(after.spec.capacity) >= bytesOf(before.spec.capacity), 'has shrunk'),
     ),
     onUpdate(persistentVolumeClaims, (before) =>
       unless(
-        bytesOf(before.spec?.resources?.requests) > bytesOf(before.status?.capacity),
+        bytesOf(before.spec.resources.requests) > bytesOf(before.status.capacity),
         'was expanded without a request',
       ),
     ),
@@ -227,7 +230,7 @@ export const expanderInvariant: Invariant = {
   findWork: (objects) =>
     firstProblem(objects.list(persistentVolumeClaims).filter(isLive), ({ spec, status }) =>
       unless(
-        status?.phase !== 'Bound' || bytesOf(status.capacity) >= bytesOf(spec?.resources?.requests),
+        status.phase !== 'Bound' || bytesOf(status.capacity) >= bytesOf(spec.resources.requests),
         'has not been expanded',
       ),
     ),
@@ -251,7 +254,7 @@ export const attachDetachInvariant: Invariant = {
       unless(
         view
           .states(persistentVolumes, undefined, spec.source.persistentVolumeName ?? '')
-          .some((volume) => volume?.spec?.csi),
+          .some((volume) => volume?.spec.csi),
         'is not for a CSI volume',
       ),
     ),
@@ -268,26 +271,26 @@ export const attachDetachInvariant: Invariant = {
       return rival && `attaches a ReadWriteOnce volume that is still attached to ${rival.spec.nodeName}`
     }),
     onUpdate(volumeAttachments, (_, attachment, view) => {
-      const rival = rivalsOf(view.objects, attachment).find(({ status }) => status?.attached)
-      return unless(!rival || !attachment.status?.attached, `is attached to ${rival?.spec.nodeName} too`)
+      const rival = rivalsOf(view.objects, attachment).find(({ status }) => status.attached)
+      return unless(!rival || !attachment.status.attached, `is attached to ${rival?.spec.nodeName} too`)
     }),
     onDelete(volumeAttachments, (attachment, view) => {
       const { spec, status } = attachment
       const isSurplus = view.all(volumeAttachments).some((other) => isRival(other, attachment))
-      if (isSurplus && !status?.attached) return undefined
+      if (isSurplus && !status.attached) return undefined
       const volume = view.objects.get(persistentVolumes, spec.source.persistentVolumeName ?? '')
       const claim = volume && claimOf(view.objects, volume)
       const users = view.lasting(
         pods,
         undefined,
-        (pod) => claim && uses(pod, claim) && pod.spec?.nodeName === spec.nodeName && !isPodTerminal(pod),
+        (pod) => claim && uses(pod, claim) && pod.spec.nodeName === spec.nodeName && !isPodTerminal(pod),
       )
-      const csi = volume?.spec?.csi
+      const csi = volume?.spec.csi
       // A volume may be detached from an unready node after six minutes even if it is mounted. That needs no
       // exemption here, because no node of the workloads reports a volume for so long.
       const isMounted = view
         .states(nodes, undefined, spec.nodeName)
-        .every((node) => csi && node?.status?.volumesInUse?.includes(uniqueVolumeName(csi)))
+        .every((node) => csi && node?.status.volumesInUse?.includes(uniqueVolumeName(csi)))
       return (
         unless(users.length === 0, 'was deleted while a pod uses its volume') ??
         unless(!isMounted, 'was deleted while its node has the volume mounted')
@@ -315,16 +318,16 @@ export const attachDetachInvariant: Invariant = {
       ),
     ) ??
     firstProblem(objects.list(persistentVolumes), (volume) => {
-      const claim = volume.spec?.csi && claimOf(objects, volume)
+      const claim = volume.spec.csi && claimOf(objects, volume)
       const wanted = objects
         .list(pods)
-        .flatMap((pod) => (claim && uses(pod, claim) && pod.spec?.nodeName) || [])
+        .flatMap((pod) => (claim && uses(pod, claim) && pod.spec.nodeName) || [])
       const own = objects
         .list(volumeAttachments)
         .filter(({ spec }) => spec.source.persistentVolumeName === volume.metadata.name)
       return unless(
         own.length > 0 === wanted.length > 0 &&
-          own.every((each) => isLive(each) && each.status?.attached && wanted.includes(each.spec.nodeName)),
+          own.every((each) => isLive(each) && each.status.attached && wanted.includes(each.spec.nodeName)),
         `has attachments to [${own.map(({ spec }) => spec.nodeName)}], and pods on [${wanted}]`,
       )
     }),
@@ -337,7 +340,7 @@ export const attributesClassInvariant: Invariant = {
       const users = view.lasting(
         persistentVolumeClaims,
         undefined,
-        ({ spec }) => spec?.volumeAttributesClassName === change.key,
+        ({ spec }) => spec.volumeAttributesClassName === change.key,
       )
       return unless(
         !removesFinalizer(change, 'kubernetes.io/vac-protection') || users.length === 0,
@@ -351,7 +354,7 @@ export const attributesClassInvariant: Invariant = {
         isLive(one) ||
           objects
             .list(persistentVolumeClaims)
-            .some(({ spec }) => spec?.volumeAttributesClassName === one.metadata.name),
+            .some(({ spec }) => spec.volumeAttributesClassName === one.metadata.name),
         'is terminating, although nothing uses it',
       ),
     ),

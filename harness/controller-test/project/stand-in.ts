@@ -66,11 +66,11 @@ export class StandIn {
     const { token, certificateAuthority } = credentials
     this.#parts = parts
     this.#sources = {
-      pod: { ...pod, spec: template.spec },
+      pod: { ...pod, spec: trusted(template.spec) },
       facts: {
         podIPs: [pod.status?.podIP ?? ''],
         hostIPs: [pod.status?.hostIP ?? ''],
-        nodeName: pod.spec?.nodeName ?? '',
+        nodeName: pod.spec.nodeName ?? '',
         allocatable: { cpu: '4', memory: '8Gi', 'ephemeral-storage': '100Gi' },
       },
       services: [],

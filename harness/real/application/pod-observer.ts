@@ -162,7 +162,7 @@ export class PodObserver {
       this.#hasListedEvents = true
       this.#exposed ??= (
         await this.#client.resource(services).list({ ...options, labelSelector: replicaKey })
-      ).items.map(({ metadata, spec }) => `${metadata.namespace}/${spec?.selector?.[podNameLabel]}`)
+      ).items.map(({ metadata, spec }) => `${metadata.namespace}/${spec.selector?.[podNameLabel]}`)
       if (!isFollowed) await Promise.all(reads)
     } catch (error) {
       if (!signal.aborted)

@@ -88,18 +88,15 @@ async function differsInReadiness(observer: Observer, isReady: boolean): Promise
     .list({ labelSelector: 'kubernetes.io/service-name=db' })
   const endpoints = items.flatMap((slice) => slice.endpoints ?? [])
   const found = [isPodReady(pod), endpoints.map((one) => [one.addresses[0], one.conditions?.ready])]
-  const problem = differs(found, [isReady, [[pod.status?.podIP, isReady]]])
-  return problem && `${problem}; ${JSON.stringify(pod.status?.containerStatuses?.[0]?.state ?? pod.status)}`
+  const problem = differs(found, [isReady, [[pod.status.podIP, isReady]]])
+  return problem && `${problem}; ${JSON.stringify(pod.status.containerStatuses?.[0]?.state ?? pod.status)}`
 }
 
 /** The containers that the statuses call running are exactly those that have processes. */
 function checkStatuses(observer: Observer): Promise<void> {
   return observer.eventually(oracle, 'statuses that say what runs', async () => {
     const reported = (await observer.all(pods).list()).items
-      .flatMap(({ status }) => [
-        ...(status?.initContainerStatuses ?? []),
-        ...(status?.containerStatuses ?? []),
-      ])
+      .flatMap(({ status }) => [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])])
       .filter(({ state }) => state?.running)
       .map(({ containerID = '' }) => containerID.replace(/^.*\/\//, ''))
     return differs(reported.toSorted(), runningContainers(observer).toSorted())
@@ -108,7 +105,7 @@ function checkStatuses(observer: Observer): Promise<void> {
 
 /** The container starts again after it has exited, or has failed its liveness probe. */
 async function checkRestart(observer: Observer, random: Random): Promise<void> {
-  const count = async () => (await observer.pod(survivor)).status?.containerStatuses?.[0]?.restartCount ?? 0
+  const count = async () => (await observer.pod(survivor)).status.containerStatuses?.[0]?.restartCount ?? 0
   const before = await count()
   const shell = await observer.shell(survivor)
   await (random.int(2) === 0 ? shell.crash() : shell.remove('/scratch/alive'))
@@ -125,11 +122,11 @@ export class PodHistory {
   async check(observer: Observer): Promise<void> {
     for (const { metadata, status } of (await observer.all(pods).list()).items) {
       const final = this.#phases.get(metadata.uid)
-      if (final !== undefined && final !== status?.phase)
-        throw new LifeViolation(oracle, `${metadata.name} was ${final} and is ${status?.phase}`)
-      if (status?.phase === 'Succeeded' || status?.phase === 'Failed')
+      if (final !== undefined && final !== status.phase)
+        throw new LifeViolation(oracle, `${metadata.name} was ${final} and is ${status.phase}`)
+      if (status.phase === 'Succeeded' || status.phase === 'Failed')
         this.#phases.set(metadata.uid, status.phase)
-      for (const { name, restartCount } of status?.containerStatuses ?? []) {
+      for (const { name, restartCount } of status.containerStatuses ?? []) {
         const before = this.#restarts.get(`${metadata.uid}/${name}`) ?? 0
         if (restartCount < before)
           throw new LifeViolation(

@@ -20,7 +20,7 @@ export function checkLeftovers(observer: Observer): Promise<void> {
     const volumes = (await observer.all(persistentVolumes).list()).items.map(({ metadata }) => metadata.name)
     const found = [...leftoversOfMachine(observer, all)]
     for (const node of observer.nodes) {
-      const own = all.filter(({ spec }) => spec?.nodeName === node)
+      const own = all.filter(({ spec }) => spec.nodeName === node)
       found.push(
         ...leftoversOfNode(observer, { node, own, volumes }),
         ...(await strayRules(observer, node, all)),
@@ -90,7 +90,7 @@ function* leftoversOfNode(
     if (!path.endsWith('.json')) return false
     const stored = readState<{ ip: string; request: { podUid: string } }>(platform.files, root + path)
     return live.some(
-      ({ metadata, status }) => metadata.uid === stored?.request.podUid && status?.podIP === stored.ip,
+      ({ metadata, status }) => metadata.uid === stored?.request.podUid && status.podIP === stored.ip,
     )
   })
   const isOfSandbox = (path: string) => sandboxes.includes(path.replace(/\.\w+$/, '.json'))
@@ -109,14 +109,14 @@ function* leftoversOfNode(
     ...below('exits').filter((path) => !containers.some((one) => nameOf(path).startsWith(nameOf(one)))),
     ...below('sandboxes').filter((path) => !isOfSandbox(path)),
     ...below('ipam/skedia').filter(
-      (path) => /\/[\d.]+$/.test(path) && !live.some(({ status }) => status?.podIP === nameOf(path)),
+      (path) => /\/[\d.]+$/.test(path) && !live.some(({ status }) => status.podIP === nameOf(path)),
     ),
     ...below('volumes').filter((path) => !volumes.some((name) => nameOf(path).startsWith(name))),
   ]
   yield* strays
   const reserved = below('ipam/skedia').map(nameOf)
   for (const { metadata, spec, status } of live)
-    if (status?.podIP && !spec?.hostNetwork && !reserved.includes(status.podIP))
+    if (status.podIP && !spec.hostNetwork && !reserved.includes(status.podIP))
       yield `${metadata.name} uses ${status.podIP} without a reservation`
   for (const path of observer.machine.mountPoints())
     if (path.includes(`/nodes/${node}/`))
@@ -133,7 +133,7 @@ async function strayRules(observer: Observer, node: string, all: readonly Pod[])
   const prefix = observer.cluster.network?.podCidr.replace(/(\.\d+){2}\/\d+$/, '.') ?? ''
   return [...new Set(rules.match(/(\d+\.){3}\d+(?![\d/])/g))]
     .filter(
-      (ip) => ip.startsWith(prefix) && !ip.endsWith('.1') && !all.some(({ status }) => status?.podIP === ip),
+      (ip) => ip.startsWith(prefix) && !ip.endsWith('.1') && !all.some(({ status }) => status.podIP === ip),
     )
     .map((ip) => `a rule for ${ip}`)
 }

@@ -217,12 +217,12 @@ export class Life<M extends Machine = Machine> {
         const { metadata, status } = await observer.pod(pod.metadata?.name ?? '')
         // Delete an evicted pod, to create it again. A node that is short of disk evicts pods, and rejects
         // new ones.
-        if (status?.reason === 'Evicted') await observer.all(pods).delete(metadata.name)
+        if (status.reason === 'Evicted') await observer.all(pods).delete(metadata.name)
         await observer.shell(metadata.name)
       }
       const marker = await (await observer.shell(`pulling-${round}`)).read('/marker')
       const { status } = await observer.all(jobs).get(`job-${round}`)
-      return differs(marker, workload.markerOf('pulled', round)) ?? differs(status?.succeeded, 1)
+      return differs(marker, workload.markerOf('pulled', round)) ?? differs(status.succeeded, 1)
     }
     await observer.eventually('no difference', 'the pods that the event has hit', arrive, 360_000)
     await observer.eventually('no difference', 'the deletion of pods', async () => {

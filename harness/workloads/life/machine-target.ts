@@ -84,7 +84,7 @@ async function breakNodeDisk(observer: Observer, name: string): Promise<Undo> {
   const undo = await observer.machine.makeReadOnly(`${observer.machine.dir}/nodes/${name}`)
   await observer.eventually('status is true', `${name} to stop attracting pods`, async () => {
     const { spec } = await observer.all(nodes).get(name)
-    return !spec?.taints?.some(({ effect }) => effect === 'NoSchedule') && 'it has no taint'
+    return !spec.taints?.some(({ effect }) => effect === 'NoSchedule') && 'it has no taint'
   })
   return undo
 }

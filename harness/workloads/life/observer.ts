@@ -90,10 +90,10 @@ export class Observer<M extends Machine = Machine> {
   /** @throws Error unless the pod's status says that the container runs */
   async shell(podName: string, containerName = 'main'): Promise<ContainerShell> {
     const { status } = await this.pod(podName)
-    const found = status?.containerStatuses?.find(({ name }) => name === containerName)
+    const found = status.containerStatuses?.find(({ name }) => name === containerName)
     if (!found?.state?.running)
       throw new Error(
-        `${podName}/${containerName} is ${status?.phase}: ${JSON.stringify(found?.state ?? status)}`,
+        `${podName}/${containerName} is ${status.phase}: ${JSON.stringify(found?.state ?? status)}`,
       )
     return this.machine.shell(found.containerID?.replace(/^.*\/\//, '') ?? '')
   }

@@ -59,7 +59,7 @@ async function checkWork(observer: Observer, nodes: readonly string[]): Promise<
     if (observer.site.withStore) return undefined
     await observer.create(jobs, job)
     const { status } = await observer.all(jobs).get(job.metadata?.name ?? '')
-    return !status?.succeeded && `a Job has not finished: ${JSON.stringify(status)}`
+    return !status.succeeded && `a Job has not finished: ${JSON.stringify(status)}`
   })
 }
 

@@ -6,6 +6,7 @@ import { createCriNodeHost } from '../../index.ts'
 import { listenRpc } from '../../rpc/socket-rpc.ts'
 import { runtimeHandlerOf } from '../../pods/runtime-handler.ts'
 import { Containerd } from '../../testing/containerd.ts'
+import { podOf } from '../../testing/pod-fixtures.ts'
 import { RealNode } from '../../testing/real-node.ts'
 import { testCleanUp, testRuntime } from '../runtime.conformance.ts'
 import { cri } from './messages.ts'
@@ -61,7 +62,7 @@ t.test('a pod that needs a feature that the runtime lacks is refused', async (t)
   t.equal(pod.status?.reason, 'SupplementalGroupsPolicyNotSupported')
   const spec = { containers: [], hostUsers: false }
   await t.rejects(
-    runtimeHandlerOf({ client: node.api.client, host: node.host }, { spec }, new AbortController().signal),
+    runtimeHandlerOf({ client: node.api.client, host: node.host }, podOf(spec), new AbortController().signal),
     /hostUsers/,
   )
 })

@@ -88,7 +88,7 @@ function isExitCode(text: string): boolean {
 /** Whether something waits for the container to finish. */
 function isTask({ metadata, spec }: Pod, { kind, containerName }: ContainerOwner): boolean {
   if (kind === 'init')
-    return spec?.initContainers?.find(({ name }) => name === containerName)?.restartPolicy !== 'Always'
+    return spec.initContainers?.find(({ name }) => name === containerName)?.restartPolicy !== 'Always'
   const isJob = metadata.ownerReferences?.some((owner) => owner.kind === 'Job') ?? false
   return kind === 'main' && (isJob || metadata.annotations?.['helm.sh/hook'] !== undefined)
 }

@@ -46,7 +46,7 @@ async function stopPodsOf(platform: ShutdownPlatform, rootDir: string, isCritica
     .filter(isDefined)
   const stopPod = async (uid: string): Promise<void> => {
     const pod = readState<Pod>(files, `${rootDir}/checkpoints/${uid}.json`)
-    if (pod === undefined || (pod.spec?.priority ?? 0) >= criticalPriority !== isCritical) return
+    if (pod === undefined || (pod.spec.priority ?? 0) >= criticalPriority !== isCritical) return
     const deadlineMs = clock.monotonicMs() + Math.min(graceSecondsOf(pod), graceSecondsMax) * 1000
     const own = all.filter(({ record }) => record.owner.podUid === uid)
     const rounds = [

@@ -1,8 +1,18 @@
 /**
  * The fields that Go serializes even when they are empty: structs that are not pointers, and fields without
- * `omitempty`. Skedia does not store them, but patches and field ownership must behave as if they were there.
+ * `omitempty`. Skedia stores those that are not null. Patches and field ownership must behave as if all were
+ * there, also for an object that an earlier release stored without them.
  */
-import { deepEqual, isArray, isObject, type JsonObject, mapList, withDefaults, withFields } from './json.ts'
+import {
+  deepEqual,
+  isArray,
+  isObject,
+  type JsonObject,
+  mapList,
+  trusted,
+  withDefaults,
+  withFields,
+} from './json.ts'
 import {
   type Definition,
   type FieldSchema,
@@ -54,7 +64,7 @@ const zeros = new WeakMap<Definition, JsonObject>()
 function zerosOf(definition: Definition): JsonObject {
   const known = zeros.get(definition)
   if (known) return known
-  const owner = definition.name.slice(definition.name.lastIndexOf('.') + 1)
+  const owner = shortNameOf(definition)
   const entries = [...definition.fields.values()].map((field) => [field.name, zeroOf(owner, field)] as const)
   const found = Object.fromEntries(entries.filter(([, zero]) => zero !== undefined))
   zeros.set(definition, found)
@@ -86,6 +96,52 @@ export function inGoForm(value: unknown, type: TypeSchema | undefined): unknown 
     inGoForm(field, fields?.get(name)?.type),
   ])
   return withFields(filled, Object.fromEntries(entries))
+}
+
+/**
+ * Adds the fields that kube-apiserver always returns, unless their value would be null. Generated clients
+ * refuse an object that lacks a required one. Returns `value` itself if nothing is missing.
+ */
+export function withReturnedFields<T>(value: T, definitionName: string): T {
+  const definition = findDefinition(definitionName)
+  if (!definition || !isObject(value)) return value
+  const filled = withDefaults<JsonObject>(value, returnedZerosOf(definition))
+  let changes: Record<string, unknown> | undefined
+  for (const name in filled) {
+    const before = filled[name]
+    if (typeof before !== 'object') continue
+    const after = partWithReturnedFields(before, definition.fields.get(name)?.type)
+    if (after !== before) changes = { ...changes, [name]: after }
+  }
+  return trusted(changes ? { ...filled, ...changes } : filled)
+}
+
+function partWithReturnedFields(value: unknown, type: TypeSchema | undefined): unknown {
+  if (type?.kind === 'struct') return withReturnedFields(value, type.name)
+  if (type?.kind !== 'list' || !isArray(value)) return value
+  return mapList(value, (item) => partWithReturnedFields(item, type.item))
+}
+
+/**
+ * Optional fields of pod templates. If they were added, the ReplicaSet that a controller of an earlier
+ * release creates during an upgrade would differ from its Deployment's template.
+ */
+const neverAdded = new Set(['ResourceFieldSelector.divisor', 'PersistentVolumeClaimTemplate.metadata'])
+const returnedZeros = new WeakMap<Definition, JsonObject>()
+
+function returnedZerosOf(definition: Definition): JsonObject {
+  const known = returnedZeros.get(definition)
+  if (known) return known
+  const entries = Object.entries(zerosOf(definition)).filter(
+    ([name, zero]) => zero !== null && !neverAdded.has(`${shortNameOf(definition)}.${name}`),
+  )
+  const found = Object.fromEntries(entries)
+  returnedZeros.set(definition, found)
+  return found
+}
+
+function shortNameOf({ name }: Definition): string {
+  return name.slice(name.lastIndexOf('.') + 1)
 }
 
 /** Since Kubernetes 1.34, nobody owns an empty `creationTimestamp`. A JSON patch may still name it. */

@@ -38,7 +38,7 @@ function candidate(world: TestWorld, name: string, wrap = (client: ApiClient) =>
   return self
 }
 
-const holder = (world: TestWorld) => world.api.get(leases, 'kube-system', 'test')?.spec?.holderIdentity
+const holder = (world: TestWorld) => world.api.get(leases, 'kube-system', 'test')?.spec.holderIdentity
 
 t.test(
   'one of two candidates leads, and the other takes over as soon as it releases the Lease',
@@ -54,7 +54,7 @@ t.test(
     await world.until(() => other?.isActing === true, 'the other to lead')
     t.ok(world.nowMs - sinceMs < 6000)
     t.equal(holder(world), other?.name)
-    t.equal(world.api.get(leases, 'kube-system', 'test')?.spec?.leaseTransitions, 1)
+    t.equal(world.api.get(leases, 'kube-system', 'test')?.spec.leaseTransitions, 1)
   },
 )
 
@@ -104,7 +104,7 @@ t.test('a leader that was paused stops before any work that was due after its de
 })
 
 const leaseSeconds = (world: TestWorld) =>
-  world.api.get(leases, 'kube-system', 'test')?.spec?.leaseDurationSeconds ?? 0
+  world.api.get(leases, 'kube-system', 'test')?.spec.leaseDurationSeconds ?? 0
 
 t.test('a starved leader lengthens its Lease, which a healthy candidate honours', async (t) => {
   const world = await new TestWorld(4n).serve()

@@ -210,18 +210,18 @@ export class ModelApi {
 
   #chargeBudget({ namespace, name }: Write): void {
     const pod = this.objects.get(pods, objectKey(namespace, name))
-    if (pod?.status?.phase !== 'Running' || pod.metadata.deletionTimestamp) return
+    if (pod?.status.phase !== 'Running' || pod.metadata.deletionTimestamp) return
     const budget = this.objects
       .list(podDisruptionBudgets, namespace)
-      .find(({ spec }) => matchesLabels(labelSelectorFrom(spec?.selector), pod.metadata.labels))
+      .find(({ spec }) => matchesLabels(labelSelectorFrom(spec.selector), pod.metadata.labels))
     if (!budget) return
     const {
-      currentHealthy = 0,
-      desiredHealthy = 0,
-      disruptionsAllowed = 0,
+      currentHealthy,
+      desiredHealthy,
+      disruptionsAllowed,
       observedGeneration = 0,
       disruptedPods,
-    } = budget.status ?? {}
+    } = budget.status
     if (!isPodReady(pod) && desiredHealthy > 0 && currentHealthy >= desiredHealthy) return
     const retryAfterSeconds = observedGeneration < (budget.metadata.generation ?? 0) ? 10 : undefined
     if (disruptionsAllowed <= 0 || retryAfterSeconds)

@@ -15,14 +15,16 @@ export type Stored<T extends ApiObject = KubeObject> = Persisted<T>
 /** Identifies a kind's objects in the log. */
 export type Storage<T = KubeObject> = Pick<Kind<T>, 'storagePath' | '__type'>
 
-export interface ObjectChange<T extends ApiObject = KubeObject> {
+export type ObjectChange<T extends ApiObject = KubeObject> = StoredChange<Stored<T>>
+
+export interface StoredChange<T> {
   readonly kind: Kind
   /** `namespace/name`, or the name of a cluster-scoped object. */
   readonly key: string
   readonly revision: number
   readonly atMs: number
-  readonly before: Stored<T> | undefined
-  readonly after: Stored<T> | undefined
+  readonly before: T | undefined
+  readonly after: T | undefined
   /** The requests that may have made this change. Empty if none is known. */
   causes: readonly Write[]
 }

@@ -10,6 +10,7 @@ import { asKind } from '../../api/meta/as-kind.ts'
 import { decodeValue } from '../../api/meta/codec.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
 import type { FieldError } from '../../api/meta/field-error.ts'
+import { withReturnedFields } from '../../api/meta/go-form.ts'
 import { deepClone, deepEqual, trusted, valueAt, withFields, withValueAt } from '../../api/meta/json.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
 import { applyServerSide } from '../../api/meta/patch/apply.ts'
@@ -104,6 +105,10 @@ export function isAboutToBeRemoved(object: KubeObject | undefined): boolean {
   return object?.kind === 'Pod' && deletionGracePeriodSeconds === 0 && finalizers.length === 0
 }
 
+function completed(kind: Kind, object: KubeObject): KubeObject {
+  return withReturnedFields(kind.setDefaults(object), kind.definition)
+}
+
 function withMetadata(object: KubeObject, fields: Partial<ObjectMeta>): KubeObject {
   return { ...object, metadata: withFields(object.metadata, fields) }
 }
@@ -145,7 +150,7 @@ function created(write: Write, given: KubeObject, context: WriteContext): KubeOb
     deletionTimestamp: undefined,
     deletionGracePeriodSeconds: undefined,
   })
-  const object = kind.setDefaults(kind.prepareForCreate(filled, defaultFeatures))
+  const object = completed(kind, kind.prepareForCreate(filled, defaultFeatures))
   refuseInvalid(write, (features) => [
     ...kind.validate(object, features),
     ...(kind.validateCreate?.(object, features) ?? []),
@@ -257,13 +262,13 @@ function updated(write: Write, given: KubeObject, before: KubeObject): KubeObjec
   if (subresource === 'status') {
     const fixed = Object.fromEntries((kind.statusKeeps ?? []).map((field) => [field, before.metadata[field]]))
     const next = withMetadata({ ...before, metadata: kept.metadata, status: kept['status'] }, fixed)
-    const object = kind.setDefaults(kind.prepareForStatusUpdate?.(next, before) ?? next)
+    const object = completed(kind, kind.prepareForStatusUpdate?.(next, before) ?? next)
     refuseInvalid(write, (features) => kind.validateStatusUpdate?.(object, before, features) ?? [])
     return object
   }
   if (subresource !== '' && subresource !== 'scale') return kept
-  const defaulted = kind.setDefaults(kind.hasStatus ? withFields(kept, { status: before['status'] }) : kept)
-  const object = kind.setDefaults(kind.prepareForUpdate(defaulted, before, defaultFeatures))
+  const defaulted = completed(kind, kind.hasStatus ? withFields(kept, { status: before['status'] }) : kept)
+  const object = completed(kind, kind.prepareForUpdate(defaulted, before, defaultFeatures))
   refuseInvalid(write, (features) => [
     ...kind.validate(object, features),
     ...kind.validateUpdate(object, before, features),

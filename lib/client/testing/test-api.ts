@@ -4,6 +4,7 @@ import type { Kind, KubeObject } from '../../api/kind.ts'
 import { deepClone, trusted } from '../../api/meta/json.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
+import { withSpecAndStatus } from '../../api/meta/spec-and-status.ts'
 import { expired } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import type { Persisted } from '../../api/persisted.ts'
@@ -102,7 +103,11 @@ export class TestApi {
     const metadata = deepClone({ ...known, ...object.metadata, namespace })
     const apiVersion = given.apiVersion || apiVersionOf(kind)
     return trusted(
-      this.#record(kind, objectKey(namespace, name), { ...given, apiVersion, kind: kind.kind, metadata }),
+      this.#record(
+        kind,
+        objectKey(namespace, name),
+        withSpecAndStatus({ ...given, apiVersion, kind: kind.kind, metadata }),
+      ),
     )
   }
 

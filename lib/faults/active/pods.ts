@@ -4,7 +4,7 @@
 import { mirrorAnnotation } from '../../api/core/pod-conditions.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
-import type { PersistentVolumeClaim, Pod } from '../../api/types.ts'
+import type { PersistentVolumeClaim, Pod } from '../../api/persisted.ts'
 import { assert, unreachable } from '../../platform/assert.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import { stretched } from '../../platform/timeouts/slowdown.ts'
@@ -39,9 +39,9 @@ export async function lookUpUid(
   const deadline = { clock: stretched(clock), timeoutMs: lookupTimeoutMs, attempted: `find ${target.name}` }
   try {
     const found = await withDeadline(deadline, (signal) => read(path, { signal }))
-    if (target.kind === 'volume') return trusted<PersistentVolumeClaim>(found).spec?.volumeName
+    if (target.kind === 'volume') return trusted<PersistentVolumeClaim>(found).spec.volumeName
     const { metadata } = trusted<Pod>(found)
-    return metadata?.annotations?.[mirrorAnnotation] ?? metadata?.uid
+    return metadata.annotations?.[mirrorAnnotation] ?? metadata.uid
   } catch (error) {
     return isNotFound(error) ? undefined : guess()
   }

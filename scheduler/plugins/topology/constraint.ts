@@ -44,7 +44,7 @@ export function constraintsOf(
   whenUnsatisfiable: 'DoNotSchedule' | 'ScheduleAnyway',
   { args, listers }: Handle,
 ): readonly Constraint[] {
-  const own = pod.pod.spec?.topologySpreadConstraints ?? []
+  const own = pod.pod.spec.topologySpreadConstraints ?? []
   const isSelected = (constraint: TopologySpreadConstraint) =>
     constraint.whenUnsatisfiable === whenUnsatisfiable
   if (own.length > 0)
@@ -76,8 +76,8 @@ export function hasAllKeys(node: NodeInfo, constraints: readonly Constraint[]): 
 export function countsNode(constraint: Constraint, pod: PodInfo, { node }: NodeInfo): boolean {
   if (constraint.honorsAffinity && !matchesRequiredNodeAffinity(pod.pod, node)) return false
   if (!constraint.honorsTaints) return true
-  const { tolerations } = pod.pod.spec ?? {}
-  return findUntoleratedTaint(node.spec?.taints, tolerations, ['NoSchedule', 'NoExecute']) === undefined
+  const { tolerations } = pod.pod.spec
+  return findUntoleratedTaint(node.spec.taints, tolerations, ['NoSchedule', 'NoExecute']) === undefined
 }
 
 /** Counts the matching pods of the namespace on the node, excluding terminating ones. */

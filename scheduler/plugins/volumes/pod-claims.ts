@@ -43,7 +43,7 @@ export interface PodClaims {
 /** Groups the pod's claims by binding state, or returns why the pod is unschedulable. */
 export function podClaims(view: StorageView, pod: PodInfo): PodClaims | string {
   const sorted: Record<keyof PodClaims, PersistentVolumeClaim[]> = { bound: [], waiting: [], immediate: [] }
-  for (const volume of pod.pod.spec?.volumes ?? []) {
+  for (const volume of pod.pod.spec.volumes ?? []) {
     const name = claimNameOf(pod.pod, volume)
     if (name === undefined) continue
     const claim = view.claim(pod.namespace, name)
@@ -59,7 +59,7 @@ export function podClaims(view: StorageView, pod: PodInfo): PodClaims | string {
 }
 
 function isDelayed(view: StorageView, claim: PersistentVolumeClaim): boolean {
-  const isNamed = (claim.spec?.volumeName ?? '') !== ''
+  const isNamed = (claim.spec.volumeName ?? '') !== ''
   return !isNamed && waitsForConsumer(view.storageClass(claimClassOf(claim)))
 }
 
@@ -74,8 +74,8 @@ function claimProblem(
       ? `waiting for ephemeral volume controller to create the persistentvolumeclaim "${name}"`
       : `persistentvolumeclaim "${name}" not found`
   }
-  if (claim.status?.phase === 'Lost')
-    return `persistentvolumeclaim "${name}" bound to non-existent persistentvolume "${claim.spec?.volumeName ?? ''}"`
+  if (claim.status.phase === 'Lost')
+    return `persistentvolumeclaim "${name}" bound to non-existent persistentvolume "${claim.spec.volumeName ?? ''}"`
   if (claim.metadata.deletionTimestamp !== undefined)
     return `persistentvolumeclaim "${name}" is being deleted`
   return isEphemeral ? foreignClaimProblem(pod.pod, claim) : undefined
@@ -97,7 +97,7 @@ export const nodeReasons = {
 /** How the pod gets its volumes on this node, or why it cannot. */
 export function volumesOnNode(view: StorageView, claims: PodClaims, node: Node): NodeVolumes | string {
   for (const { spec } of claims.bound) {
-    const volume = view.volume(spec?.volumeName ?? '')
+    const volume = view.volume(spec.volumeName ?? '')
     if (volume === undefined) return nodeReasons.gone
     if (!isVolumeReachable(volume, node)) return nodeReasons.unreachable
   }

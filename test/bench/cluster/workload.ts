@@ -46,14 +46,14 @@ export class Workload {
 
   async readyPods(): Promise<number> {
     const { items } = await this.#run((client) => client.resource(deployments, 'default').list())
-    return items.reduce((sum, { status }) => sum + (status?.readyReplicas ?? 0), 0)
+    return items.reduce((sum, { status }) => sum + (status.readyReplicas ?? 0), 0)
   }
 
   /** Counts the nodes that have been Ready without interruption since `wallMs`. */
   async nodesReadySince(wallMs: number): Promise<number> {
     const { items } = await this.#run((client) => client.resource(nodes).list())
     return items
-      .flatMap(({ status }) => status?.conditions ?? [])
+      .flatMap(({ status }) => status.conditions ?? [])
       .filter(({ type, status }) => type === 'Ready' && status === 'True')
       .filter(({ lastTransitionTime }) => Date.parse(lastTransitionTime ?? '') <= wallMs).length
   }
@@ -65,8 +65,8 @@ export class Workload {
       Promise.all(names.map((name) => client.resource(leases, 'kube-system').get(name))),
     )
     return {
-      transitions: found.reduce((sum, { spec }) => sum + (spec?.leaseTransitions ?? 0), 0),
-      renewedMs: Math.min(...found.map(({ spec }) => Date.parse(spec?.renewTime ?? ''))),
+      transitions: found.reduce((sum, { spec }) => sum + (spec.leaseTransitions ?? 0), 0),
+      renewedMs: Math.min(...found.map(({ spec }) => Date.parse(spec.renewTime ?? ''))),
     }
   }
 

@@ -14,7 +14,7 @@ export async function deployToRunning(cluster: E2eCluster, user: User, name = 'b
   for (;;) {
     const event = await watch.read()
     if (event === undefined) throw new Error(`the watch for ${name} ended before its pod ran`)
-    if (event.type === 'MODIFIED' && event.object.status?.phase === 'Running') break
+    if (event.type === 'MODIFIED' && event.object.status.phase === 'Running') break
   }
   const ms = clock.monotonicMs() - startMs
   watch.cancel()

@@ -34,7 +34,7 @@ export async function decisionMicroseconds(
         boundCount += 1
         caches.pods.apply({
           type: 'MODIFIED',
-          object: { ...pod, spec: { containers: [], ...pod.spec, nodeName } },
+          object: { ...pod, spec: { ...pod.spec, nodeName } },
         })
       },
       patchStatus: async () => {},

@@ -58,19 +58,19 @@ export function probesOf(layout: Layout): readonly Probe[] {
 }
 
 function pathsOf(layout: Layout, { metadata, spec, status }: Service, agents: readonly PodRun[]): Path[] {
-  const hasAffinity = spec?.sessionAffinity === 'ClientIP'
+  const hasAffinity = spec.sessionAffinity === 'ClientIP'
   const common = {
     service: metadata.name,
     hasAffinity,
-    port: spec?.ports?.[0]?.port ?? 0,
+    port: spec.ports?.[0]?.port ?? 0,
     scope: { app: 'server' },
   }
-  const nodePorts = (spec?.ports ?? []).map(({ nodePort = 0 }) => nodePort)
-  const balancers = (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip).filter(isDefined)
+  const nodePorts = (spec.ports ?? []).map(({ nodePort = 0 }) => nodePort)
+  const balancers = (status.loadBalancer?.ingress ?? []).map(({ ip }) => ip).filter(isDefined)
   const through = (node: string, policy?: string) => {
     return { ...common, via: node, scope: { app: 'server', ...(policy === 'Local' && { node }) } }
   }
-  const { internalTrafficPolicy: internal, externalTrafficPolicy: external, clusterIPs = [] } = spec ?? {}
+  const { internalTrafficPolicy: internal, externalTrafficPolicy: external, clusterIPs = [] } = spec
   // As with kube-proxy, a client's affinity is shared by two addresses that may have different endpoints.
   const isAmbiguous = hasAffinity && internal === 'Local'
   return [

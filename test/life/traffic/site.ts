@@ -174,7 +174,7 @@ export class Site {
     const note = (): void => oracle.noteSlices(ofSlices.list())
     ofSlices.onChange({ add: note, update: note, delete: note })
     informers.start()
-    const balancers = () => ofServices.list().filter(({ status }) => status?.loadBalancer?.ingress)
+    const balancers = () => ofServices.list().filter(({ status }) => status.loadBalancer?.ingress)
     await this.until(() =>
       balancers().length === this.scenario.services.length ? [] : ['the load balancers'],
     )

@@ -52,15 +52,6 @@ export const deliberate: readonly Deliberate[] = [
     explains: (_, history) => history.includes('deprecated.deployment.rollback.to'),
   },
   {
-    when: 'A required field is empty',
-    kubernetes: 'It writes the empty value, such as `serviceName: ""`',
-    skedia: 'It leaves the field out, which typed clients read in the same way',
-    explains: ({ key, skedia, upstream }) =>
-      skedia === absent &&
-      (/ status\.(nodeInfo|daemonEndpoints)$/.test(key) ||
-        (key.endsWith(' spec.serviceName') && upstream === '""')),
-  },
-  {
     when: "A daemon pod's node gets a `NoSchedule` taint",
     kubernetes: "The DaemonSet's status is stale until something else changes",
     skedia: 'It counts the pod as misscheduled at once',

@@ -37,7 +37,7 @@ export class Kubelets {
     const { client, platform } = this.#plane
     const { uid, name, namespace } = pod.metadata
     const { spec, status: before } = asKind('Pod', pod)
-    if (!spec?.nodeName || /Succeeded|Failed/.test(before?.phase ?? '')) return
+    if (!spec.nodeName || /Succeeded|Failed/.test(before.phase ?? '')) return
     const podIP = this.#addresses.get(uid) ?? `10.244.0.${this.#addresses.size + 1}`
     this.#addresses.set(uid, podIP)
     const status = { ...statusOf(state, formatTime(platform.clock.wallMs())), podIP, podIPs: [{ ip: podIP }] }
@@ -49,9 +49,9 @@ export class Kubelets {
   async #advance(pod: Stored): Promise<void> {
     const { uid, name, namespace, deletionTimestamp, deletionGracePeriodSeconds, finalizers } = pod.metadata
     const { spec } = asKind('Pod', pod)
-    if (!this.#scope.find('Node', spec?.nodeName ?? '')) return
+    if (!this.#scope.find('Node', spec.nodeName ?? '')) return
     if (deletionTimestamp === undefined) {
-      if (!this.#addresses.has(uid)) await this.report(pod, spec?.containers[0]?.image ?? '')
+      if (!this.#addresses.has(uid)) await this.report(pod, spec.containers[0]?.image ?? '')
     } else if (!this.#scope.isHolding) {
       if (finalizers?.length) await this.report(pod, 'exit-137')
       if (deletionGracePeriodSeconds !== 0)

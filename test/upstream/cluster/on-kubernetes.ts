@@ -96,8 +96,8 @@ async function startTicks({ clock }: Platform, client: ApiClient): Promise<() =>
     const { metadata } = await sets.patch('probe', { spec: { minReadySeconds: count } }, { type: 'merge' })
     do await sleep(clock, tickMs, signal)
     while (
-      (await sets.get('probe')).status?.observedGeneration !== metadata.generation ||
-      !(await podClient.get(name)).status?.conditions
+      (await sets.get('probe')).status.observedGeneration !== metadata.generation ||
+      !(await podClient.get(name)).status.conditions
     )
     await podClient.delete(name)
     current = undefined

@@ -1,6 +1,6 @@
 /** Records all processes of a cluster twice: during a load of writes, and while one Deployment starts. */
 import type { KubeObject } from '../../../../lib/api/kind.ts'
-import type { Deployment } from '../../../../lib/api/types.ts'
+import type { Deployment } from '../../../../lib/api/persisted.ts'
 import { messageOf } from '../../../../lib/platform/assert.ts'
 import { sleep, withDeadline } from '../../../../lib/platform/clock.ts'
 import { isDefined } from '../../../../lib/platform/narrowing.ts'
@@ -83,7 +83,7 @@ export async function followDeployment(run: LatencyRun, api: LoadApi): Promise<D
   let startMs = 0
   let readyMs = 0
   const watch = await api.watch<Deployment>(path, ({ status }) => {
-    if (status?.readyReplicas) readyMs ||= machineMs()
+    if (status.readyReplicas) readyMs ||= machineMs()
   })
   const { clock } = run.platform
   const attempted = "wait for the Deployment's pod to be ready"

@@ -155,7 +155,7 @@ export class Cluster {
     await this.#playback.converge(() => {
       const isNominated = objects
         .list(pods)
-        .some(({ spec, status }) => !spec?.nodeName && status?.nominatedNodeName)
+        .some(({ spec, status }) => !spec.nodeName && status.nominatedNodeName)
       const waitMs = quietMs + (isNominated ? schedulerBackoffMsMax : 0)
       // Wait until the faults' delays are over. A component that waits for a lost response is quiet but not
       // done.

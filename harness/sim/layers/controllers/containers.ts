@@ -3,8 +3,8 @@ import { nodes } from '../../../../lib/api/core/node.ts'
 import { isPodTerminal } from '../../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../../lib/api/core/pod.ts'
 import { asKind } from '../../../../lib/api/meta/as-kind.ts'
-import type { Pod } from '../../../../lib/api/types.ts'
-import type { ObjectChange, ObjectLog, Stored } from '../../../../lib/client/model/object-log.ts'
+import type { Pod } from '../../../../lib/api/persisted.ts'
+import type { ObjectChange, ObjectLog } from '../../../../lib/client/model/object-log.ts'
 import { podCidrOf } from '../../../../cluster/library/simulated/components.ts'
 import { createFakeNodeHost, type FakeNodeHost } from '../../../../kubelet/index.ts'
 import type { ContainerOwner, ContainerRecord } from '../../../../kubelet/runtime/oci-runtime.ts'
@@ -51,8 +51,8 @@ export class Containers {
     })
   }
 
-  async killContainer(pod: Stored<Pod>): Promise<void> {
-    const runtime = this.hosts.get(pod.spec?.nodeName ?? '')?.runtime
+  async killContainer(pod: Pod): Promise<void> {
+    const runtime = this.hosts.get(pod.spec.nodeName ?? '')?.runtime
     const running = (await runtime?.list(pod.metadata.uid))?.findLast(({ state }) => state === 'running')
     if (running) await runtime?.kill(running.id, 'SIGKILL')
   }
@@ -69,8 +69,8 @@ export class Containers {
       if (!this.#objects.get(nodes, name)) return `${name} has not registered`
       const running = (await host.runtime.list()).filter(({ state }) => state === 'running')
       const reported = this.#objects.list(pods).flatMap(({ metadata, spec, status }) => {
-        const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
-        return spec?.nodeName === name
+        const statuses = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])]
+        return spec.nodeName === name
           ? statuses
               .filter(({ state }) => state?.running)
               .map((each) => `${metadata.name}/${each.name}/${each.containerID?.replace('skedia://', '')}`)
@@ -97,9 +97,9 @@ export class Containers {
     if (!before || !after) return
     const old = asKind('Pod', before).spec
     const next = asKind('Pod', after).spec
-    const changed = next?.containers.filter(({ image }, index) => image !== old?.containers[index]?.image)
+    const changed = next.containers.filter(({ image }, index) => image !== old.containers[index]?.image)
     if (!changed?.length) return
-    const records = (await this.hosts.get(next?.nodeName ?? '')?.runtime.list(after.metadata.uid)) ?? []
+    const records = (await this.hosts.get(next.nodeName ?? '')?.runtime.list(after.metadata.uid)) ?? []
     for (const { id, containerName, state } of records)
       if (state !== 'exited' && changed.some(({ name }) => name === containerName)) this.#outdated.add(id)
   }
@@ -116,7 +116,7 @@ export class Containers {
         (each) => each.podUid === record.podUid && each.id !== record.id,
       )
       const problem =
-        pod?.spec?.nodeName === node ? startProblem(pod, record, others, this.#outdated) : 'on another node'
+        pod?.spec.nodeName === node ? startProblem(pod, record, others, this.#outdated) : 'on another node'
       if (problem) return `container ${containerName} of pod ${podName} was started ${problem}`
     }
     return undefined
@@ -128,7 +128,7 @@ export class Containers {
     if (!isEnd || causes.length === 0 || causes.some(({ origin }) => origin.author !== 'kubelet'))
       return undefined
     const records = await this.hosts
-      .get(asKind('Pod', before).spec?.nodeName ?? '')
+      .get(asKind('Pod', before).spec.nodeName ?? '')
       ?.runtime.list(before.metadata.uid)
     const running = records?.find(({ state }) => state === 'running')
     return (
@@ -154,14 +154,14 @@ function startProblem(
   outdated: ReadonlySet<string>,
 ): Problem {
   const earlier = others.filter(({ containerName }) => containerName === record.containerName)
-  const inits = spec?.initContainers ?? []
+  const inits = spec.initContainers ?? []
   const index = inits.findIndex(({ name }) => name === record.containerName)
   const isDone = (init: (typeof inits)[number]): boolean =>
     others.some(
       (each) => each.containerName === init.name && (init.restartPolicy === 'Always' || each.exitCode === 0),
     )
-  const { restartPolicy = spec?.restartPolicy, restartPolicyRules = [] } =
-    spec?.containers.find(({ name }) => name === record.containerName) ?? {}
+  const { restartPolicy = spec.restartPolicy, restartPolicyRules = [] } =
+    spec.containers.find(({ name }) => name === record.containerName) ?? {}
   // A changed image restarts a container under any policy, and a new sandbox repeats the init containers.
   const isFinal = (each: ContainerRecord): boolean =>
     each.specHash === record.specHash &&

@@ -8,7 +8,7 @@
  */
 import { parseFencedPath, termRecordOf } from '../../../../lib/api/coordination/leader-term.ts'
 import { leases } from '../../../../lib/api/coordination/lease.ts'
-import type { Lease } from '../../../../lib/api/types.ts'
+import type { Lease } from '../../../../lib/api/persisted.ts'
 import type { ObservedTerm, Write } from '../../../../lib/client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../../../lib/client/model/object-log.ts'
 import type { Metrics } from '../../../../lib/platform/metrics.ts'
@@ -99,7 +99,7 @@ export class LeaseHolders {
 
   #checkChange({ kind, key, causes }: ObjectChange): void {
     const lease = kind.kind === leases.kind ? this.#objects.get(leases, key) : undefined
-    const holder = lease?.spec?.holderIdentity ?? ''
+    const holder = lease?.spec.holderIdentity ?? ''
     if (termRecordOf(lease)?.renewsWithinMs) this.#promisers.add(holder)
     else this.#promisers.delete(holder)
     const isDeposed = ({ options }: Write): boolean => {
@@ -129,7 +129,7 @@ export class LeaseHolders {
       (other) => other !== process && this.#candidates.get(other)?.lease === lease,
     )
     const isFencedOut = ({ name }: SimProcess): boolean =>
-      this.#promisers.has(name) && this.#leaseOf(lease)?.spec?.holderIdentity !== name
+      this.#promisers.has(name) && this.#leaseOf(lease)?.spec.holderIdentity !== name
     if (rival && ![rival, process].some(isFencedOut) && isAwake(rival) && isAwake(process))
       this.#simulation.violate('one lease holder', `${process.name} ${deed} while ${rival.name} leads`)
   }

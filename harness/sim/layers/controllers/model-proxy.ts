@@ -3,7 +3,7 @@ import { isPodTerminal } from '../../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../../lib/api/core/pod.ts'
 import { networkPolicies } from '../../../../lib/api/networking/network-policy.ts'
 import { selectingPolicies } from '../../../../lib/api/networking/selecting-policies.ts'
-import type { NetworkPolicy } from '../../../../lib/api/types.ts'
+import type { NetworkPolicy } from '../../../../lib/api/persisted.ts'
 import { keyOf, objectKey } from '../../../../lib/client/index.ts'
 import type { ObjectLog } from '../../../../lib/client/model/object-log.ts'
 import type { ContainerOwner } from '../../../../kubelet/runtime/oci-runtime.ts'
@@ -31,7 +31,7 @@ export class ModelProxy {
     const listening = listenForKubelet(platform.network, this.address, {
       enforcedFor: (ip) => {
         // Skip finished pods, which keep their address in their status.
-        const pod = this.#objects.list(pods).find((each) => each.status?.podIP === ip && !isPodTerminal(each))
+        const pod = this.#objects.list(pods).find((each) => each.status.podIP === ip && !isPodTerminal(each))
         return pod && selectingPolicies(this.#enforced(), pod.metadata)
       },
       areCurrent: async () =>

@@ -94,7 +94,7 @@ export class AgeingCluster {
       await observer.eventually('no difference', 'a new pod and a new kind', async () => {
         await this.#get(`/openapi/v3/apis/${group}/v1`)
         const { status } = await api().resource(pods, name).get(workload.survivor)
-        return !isConditionTrue(status?.conditions, 'Ready') && 'it is not ready'
+        return !isConditionTrue(status.conditions, 'Ready') && 'it is not ready'
       })
       await observer.all(customResourceDefinitions).delete(`things.${group}`)
       await observer.all(namespaces).delete(name)
@@ -117,10 +117,10 @@ export class AgeingCluster {
           spec: { token },
         } as const
         const { status } = await observer.all(tokenReviews).create({ ...review, metadata: {} })
-        const ranAt = (await observer.all(cronJobs).get('weekly')).status?.lastSuccessfulTime ?? ''
+        const ranAt = (await observer.all(cronJobs).get('weekly')).status.lastSuccessfulTime ?? ''
         const found = {
           hasValidToken: status?.authenticated,
-          restarts: (await observer.pod('resident')).status?.containerStatuses?.[0]?.restartCount,
+          restarts: (await observer.pod('resident')).status.containerStatuses?.[0]?.restartCount,
           ranThisWeek: machine.platform.clock.wallMs() - Date.parse(ranAt) < 7 * dayMs,
           isHealthy: (await machine.skedia('status')).status?.problems.length === 0,
         }

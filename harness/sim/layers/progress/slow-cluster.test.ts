@@ -111,11 +111,11 @@ class ControlPlane {
     const options = { timeoutMs: minuteMs }
     const lease = await this.#client.resource(leases, 'kube-system').get(controllerManagerLeaseName, options)
     const node = await this.#client.resource(nodes).get('n1', options)
-    const readySince = findCondition(node.status?.conditions, 'Ready')?.lastTransitionTime ?? ''
+    const readySince = findCondition(node.status.conditions, 'Ready')?.lastTransitionTime ?? ''
     return {
       failures,
       hadSeveralElections: this.term - settledTerm > 1,
-      leaseTransitions: lease.spec?.leaseTransitions ?? 0,
+      leaseTransitions: lease.spec.leaseTransitions ?? 0,
       leaderships: this.leaderships,
       wasNodeLost: this.simulation.outside.clock.wallMs() - Date.parse(readySince) < 10 * minuteMs,
     }

@@ -1,0 +1,70 @@
+/** Components also read objects from a real kube-apiserver, and objects that earlier releases have stored. */
+import t, { type Test } from 'tap'
+import { oldestVersion } from '../../lib/api/features.ts'
+import { withSpecAndStatus } from '../../lib/api/meta/spec-and-status.ts'
+import { readText } from '../../lib/platform/connections/http-text.ts'
+import { skip } from '../../lib/platform/testing/skip.ts'
+import { E2eCluster } from '../e2e/cluster.ts'
+import { buildRelease, releases } from '../e2e/earlier-release.ts'
+import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
+import { User } from '../e2e/user.ts'
+import { type FieldRule, guaranteed, required, sendSparse } from './persisted-types.ts'
+import { startUpstream } from './servers.ts'
+import { subjectsOf, topics } from './subjects.ts'
+import type { Send } from './trials.ts'
+
+const timeout = 600_000
+t.setTimeout(6 * timeout)
+
+async function checkServer(t: Test, send: Send, rules: readonly FieldRule[]) {
+  const lacking = new Set<string>()
+  let total = 0
+  for (const subject of topics().flatMap((topic) => subjectsOf(topic, oldestVersion))) {
+    const { accepted, missing } = await sendSparse(send, subject, rules, 5)
+    total += accepted
+    for (const field of missing) lacking.add(field)
+  }
+  t.ok(total > 1000, `${total} objects are accepted`)
+  t.same([...lacking], [])
+}
+
+t.test('kube-apiserver returns objects of the persisted types', { timeout }, async (t) => {
+  if (!findKubeApiserver()) return skip(t, 'needs kube-apiserver')
+  await using server = await startUpstream(oldestVersion)
+  await checkServer(t, server.send, [guaranteed, required])
+})
+
+for (const [version, commit] of Object.entries(releases))
+  t.test(`${version} stores objects of the persisted types`, { timeout }, async (t) => {
+    const program = buildRelease(commit, t.testdir())
+    if (program === undefined) return skip(t, 'needs the git history')
+    const cluster = new E2eCluster('persisted-types', undefined)
+    const user = new User(cluster)
+    await cluster.purge()
+    t.teardown(async () => {
+      user.close()
+      await cluster.purge()
+    })
+    const flags = [
+      '--detach',
+      '--name',
+      cluster.name,
+      '--runtime',
+      'fake',
+      '--members',
+      '1',
+      '--base-port',
+      '28900',
+    ]
+    t.match(await cluster.run(process.execPath, [program, 'up', ...flags]), { code: 0 })
+    const send: Send = async (method, path, body) => {
+      const response = await user.client.raw({ method, path, body })
+      const text = await readText(response.body)
+      return {
+        status: response.status,
+        body: response.status < 300 ? withSpecAndStatus(JSON.parse(text)) : text,
+        warnings: [],
+      }
+    }
+    await checkServer(t, send, [guaranteed])
+  })
