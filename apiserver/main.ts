@@ -84,7 +84,10 @@ export interface ApiserverFlags
   readonly encryption?: readonly EncryptionRule[] | undefined
 }
 
-/** What an apiserver reaches besides its platform. A simulation observes the store, and has no threads. */
+/**
+ * The I/O that an apiserver needs besides its platform. A simulation replaces it to observe the store client,
+ * and omits the side thread.
+ */
 interface ApiserverIo {
   readonly openStore: typeof openStore
   readonly createSideThread?: typeof createSideThread

@@ -6,7 +6,8 @@ import type { Metrics } from '../lib/platform/metrics.ts'
 export function pruneSeries(metrics: Metrics, served: readonly Kind[]): void {
   const names = new Set(served.map(qualifiedName))
   const groups = new Set(served.map(({ group }) => group))
-  // Only the names of custom resources have a dot. The store's metrics have their group as `type`.
+  // Only custom resources are pruned, and only their qualified names contain a dot. The store's metrics carry
+  // a custom resource's group in the label `type`.
   metrics.prune(({ group = '', resource = '', type = '' }) => {
     const name = qualifiedName({ group, resource })
     return (

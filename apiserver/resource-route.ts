@@ -47,7 +47,8 @@ async function serveKind(parts: Parts, exchange: Exchange): Promise<HttpResponse
     recordDeprecatedUse(parts.platform.metrics, kind)
   }
   if (info.subresource !== '') return await serveSubresource(parts, request)
-  // The registry refuses such a create, like that of an apply.
+  // A terminating CRD no longer lists the verb `create`. Let the request through, because the registry
+  // refuses it with the same error as a server-side apply that creates.
   const isLateCreate = kind.isTerminating && info.verb === 'create'
   if (!(isLateCreate || kind.verbs.some((verb) => verb === info.verb)) || isMisplaced(info))
     throw methodNotSupported(kind, info.verb)

@@ -54,8 +54,8 @@ export function withOffloading(parts: Parts, side: SideServer, main: Route): Rou
     const onCost = reason ? undefined : cel.listener(info)
     const here = extend(exchange, { http: { ...http, body: sourceOf(body) }, prefetched, onCost })
     if (info.verb !== 'deletecollection') return await main(here)
-    // The collection is listed here, because the side server would need a second copy of all objects of the
-    // kind. Only the large objects are deleted there.
+    // A deletecollection lists its objects on the main thread, because the side server would need a second
+    // copy of all objects of the kind. Only the large objects are deleted on the side server.
     const deleteAside: Exchange['deleteAside'] = async (object) => {
       if (!isLarge(object)) return undefined
       offloaded.add(1, { reason: 'object' })
@@ -99,7 +99,8 @@ function prefersYaml(accept = ''): boolean {
 function isExpensiveBody(body: Uint8Array, contentType = ''): boolean {
   if (body.length > objectBytesMax) return true
   const contains = (pattern: RegExp) => pattern.test(Buffer.from(body).toString('latin1'))
-  // Each `copy` can double the object. The second alternative finds escaped spellings of the word.
+  // Each `copy` operation can double the object. The pattern also matches Unicode escapes, with which a
+  // client could spell "copy".
   if (/json-patch/i.test(contentType)) return contains(/"copy"|\\u00[67]/)
   // kubectl sends JSON under the YAML media type, and that is parsed as JSON.
   if (!/yaml/i.test(contentType) || isJson(body)) return false

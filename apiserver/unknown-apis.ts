@@ -20,7 +20,10 @@ export function withCurrentApis<R>(
       : route(exchange)
 }
 
-/** Finds a built-in, custom or aggregated kind. A miss is confirmed. */
+/**
+ * Finds a built-in, custom or aggregated kind. If none is known, it catches up with the store and looks
+ * again.
+ */
 export async function resourceOfKind(
   parts: Parts,
   wanted: GroupVersionKind,

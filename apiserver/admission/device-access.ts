@@ -113,7 +113,7 @@ async function statusProblems({ authorizer }: Parts, attributes: Attributes): Pr
   return problems
 }
 
-/** The one node that an allocation names, if any. */
+/** Returns the node's name if the allocation is restricted to exactly one node. */
 function nodeOf({ nodeSelector }: AllocationResult): string | undefined {
   const [term, ...others] = nodeSelector?.nodeSelectorTerms ?? []
   const [{ key, operator, values = [] } = {}] = term?.matchFields ?? []

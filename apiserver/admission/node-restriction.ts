@@ -158,7 +158,9 @@ function mirrorProblem(node: string, { metadata, spec }: Pod): string | undefine
   return referred === undefined ? undefined : `${who} can not create pods that reference ${referred}`
 }
 
-/** Labels decide which Services and policies a pod belongs to. */
+/**
+ * A kubelet must not change a pod's labels, because they decide which Services and policies select the pod.
+ */
 function podStatusProblem(who: string, { object, oldObject }: Attributes): string | undefined {
   if (!deepEqual(oldObject?.metadata.labels ?? {}, object?.metadata.labels ?? {}))
     return `${who} cannot update labels through pod status`

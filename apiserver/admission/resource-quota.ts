@@ -99,11 +99,13 @@ async function spendAll(
     found.push({ name, stored })
   }
   if (attributes.dryRun) return
-  // A duplicate is refused here, because its charge would block other writes until the next recount.
+  // Refuse a create of an existing object before charging it. The write would fail later, and its charge
+  // would block other writes until the quota controller recounts the usage.
   const { operation, kind: subject, namespace, name: own } = attributes
   if (operation === 'CREATE' && (await lookup.storage.get(objectKey(subject, namespace, own))))
     throw alreadyExists(subject, own)
-  // Likewise, do not charge a request that must be served again because its CRD's schema was outdated.
+  // For the same reason, first confirm that the CRD's schema is current. If it is outdated, the request is
+  // served again and would be charged twice.
   if (subject.storedForm) await attributes.parents?.confirm()
   for (const { name, stored } of found) await spend(lookup, attributes, { name, stored, charge })
 }

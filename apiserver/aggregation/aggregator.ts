@@ -135,7 +135,8 @@ export class Aggregator {
   }
 
   /**
-   * Returns the extension API that serves a path. Only after `catchUp` does undefined prove that none does.
+   * Returns the extension API that serves a path. The result may be stale, so call `catchUp` before
+   * concluding that no API serves the path.
    */
   find(path: string): RemoteApi | undefined {
     this.#sync()
@@ -143,7 +144,10 @@ export class Aggregator {
     return named && this.#known.get(`${named.group}/${named.version}`)?.api
   }
 
-  /** Waits for the first list of APIServices. Discovery accepts a stale one. @throws StoreError */
+  /**
+   * Waits until the APIServices have been listed once. The list may be stale, which is acceptable for
+   * discovery. @throws StoreError
+   */
   async load(signal: AbortSignal): Promise<void> {
     this.#sync()
     if (this.#revision === 0) await this.catchUp(signal)
@@ -302,7 +306,8 @@ export class Aggregator {
       return await Promise.any(requests.map((body) => body.then(parseResources)))
     }
     try {
-      // A healthy API costs one request, and so does one that is down, which is checked every second.
+      // Send one request, and further ones only if it fails for an API that was healthy. An API that is known
+      // to be down gets a single request, because it is checked every second.
       known.resources = await (known.hasFailed
         ? attempt(1)
         : attempt(1).catch(() => attempt(checkAttempts - 1)))

@@ -23,7 +23,10 @@ export interface AuditLogOptions {
   readonly ageDaysMax: number
 }
 
-/** Tells a rotated log from a neighbour such as `audit-policy.yaml`. */
+/**
+ * Matches the timestamp in the name of a rotated log, so that a file such as `audit-policy.yaml` is not
+ * mistaken for one.
+ */
 const rotationTime = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/
 const dayMs = 24 * 3_600_000
 const megabyte = 1024 * 1024

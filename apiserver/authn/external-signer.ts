@@ -31,7 +31,10 @@ export const signerMethods = {
 type Method = keyof typeof signerMethods
 
 const timeoutMs = 10_000
-/** Limits the fetches that unknown key ids cause, because anyone can send a token with such an id. */
+/**
+ * The minimum interval between fetches of the keys. An unknown key id causes a fetch, and anyone can send a
+ * token with such an id.
+ */
 const refetchMsMin = 1_000
 const lifetimeSecondsMin = 600
 
@@ -70,14 +73,17 @@ export class ExternalSigner implements TokenSigner {
     const token = `${header ?? ''}.${payload}.${signature ?? ''}`
     const jwt = parseJwt(token)
     if (!jwt || !accountTokenMethods.includes(jwt.method)) throw this.#error('its token is malformed')
-    // A key that the signer has just begun to use must not wait for the limit on fetches.
+    // The signer has begun to use a new key, so bypass the rate limit and fetch the keys now.
     if (!this.#keys.some(({ id }) => id === jwt.keyId)) this.#fetchedMs = -Infinity
     const key = (await this.keys(jwt.keyId)).find(({ id }) => id === jwt.keyId)
     if (!key?.isListed) throw this.#error(`it signed with the key "${jwt.keyId}", which it does not publish`)
     return token
   }
 
-  /** While the signer is down, the last keys apply. */
+  /**
+   * Returns the cached keys, after a fetch if `wantedId` is not among them. While the signer is down, the
+   * cached keys stay in use.
+   */
   async keys(wantedId?: string): Promise<readonly VerificationKey[]> {
     if (this.#keys.some(({ id }) => !wantedId || id === wantedId)) return this.#keys
     if (this.#platform.clock.monotonicMs() - this.#fetchedMs >= refetchMsMin) this.#fetching ??= this.#fetch()

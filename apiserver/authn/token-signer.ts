@@ -20,7 +20,10 @@ export interface TokenSigner {
   lifetimeSecondsMax(): Promise<number>
 }
 
-/** Parses the keys when they are first needed, which keeps that out of the server's start. */
+/**
+ * Signs with a local private key. The keys are parsed on first use, so that parsing does not delay the
+ * server's startup.
+ */
 export function localSigner(crypto: Crypto, { privateKey, publicKeys }: ServiceAccountKey): TokenSigner {
   let signing: Parameters<typeof signJwt>[1] | undefined
   let keys: readonly VerificationKey[] | undefined

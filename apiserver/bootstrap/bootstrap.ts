@@ -56,7 +56,10 @@ export async function bootstrap(parts: Parts): Promise<void> {
   ])
 }
 
-/** Recreates what a user can delete and every node or pod needs. @throws StoreError, ApiError */
+/**
+ * Recreates the system objects that a user can delete but that every node or pod needs. @throws StoreError,
+ * ApiError
+ */
 export async function restoreSystemObjects(parts: Parts): Promise<void> {
   const deletable = namespaceObjects().filter(({ metadata }) => metadata.name === 'kube-node-lease')
   const restore = async (kind: Kind, objects: readonly Named<KubeObject>[]): Promise<void> => {
@@ -88,7 +91,8 @@ async function ensureAll(
     const missing = batch.filter((object) => !stored.has(keyOf(object)))
     const wereCreated = await Promise.all(missing.map((object) => createIfMissing(parts, kind, object)))
     if (mergedField === undefined) continue
-    // Another replica has created some of these. One list of them costs far less than a write of each.
+    // A create found its object, so another replica is bootstrapping too. List the objects again, which costs
+    // far less than a write of each.
     if (wereCreated.includes(false)) stored = await readStored()
     await Promise.all(
       batch.map(async (object) => {

@@ -20,8 +20,9 @@ const metadata = { name: 'extension-apiserver-authentication', namespace: 'kube-
 const claimsAnnotation = 'apiserver.skedia.dev/authentication-digests'
 
 /**
- * `published` must have been read before the Leases of `replicas`. Otherwise it could have the entries of a
- * replica that has started since, and they would be removed.
+ * Updates the ConfigMap with this replica's entries, and removes unclaimed ones. The caller must read
+ * `published` before the Leases in `replicas`. Otherwise `published` could contain the entries of a replica
+ * that started between the two reads, and those entries would be removed.
  */
 export async function reconcileExtensionAuthentication(
   parts: Parts,
@@ -68,7 +69,10 @@ function ownData({ config }: Parts): Readonly<Record<string, string | undefined>
   }
 }
 
-/** Entries keep their order, so that all replicas arrive at the same text. */
+/**
+ * Merges this replica's entries into `data`. Existing entries keep their order, so that all replicas compute
+ * the same text.
+ */
 function mergedData(parts: Parts, data: unknown, unclaimed: readonly string[]): Record<string, string> {
   const merged: Record<string, string> = {}
   for (const [key, own] of Object.entries(ownData(parts))) {
@@ -91,7 +95,7 @@ function digestOf({ platform }: Parts, key: string, entry: string): string {
   return toHex(platform.crypto.digest(`${key}=${entry}`)).slice(0, 16)
 }
 
-/** The other keys hold JSON lists. */
+/** Whether the key holds a PEM bundle. The other keys hold JSON lists. */
 function isBundle(key: string): boolean {
   return key.endsWith('ca-file')
 }

@@ -214,7 +214,10 @@ export function addressesOf(leaseObjects: readonly KubeObject[]): readonly Apise
     .map(([, address]) => address)
 }
 
-/** A slice has one set of ports, so replicas that share a host without aliases need a slice each. */
+/**
+ * Reconciles the EndpointSlices of the `kubernetes` Service. A slice has one set of ports, so replicas that
+ * share a host without aliases each need their own slice.
+ */
 async function reconcileSlices(parts: Parts, alive: readonly ApiserverEndpoint[]): Promise<void> {
   const kind = anyKind(endpointSlices)
   const wanted = sliceObjects(alive)

@@ -26,7 +26,7 @@ export const ownRules: Readonly<Record<string, readonly PolicyRule[]>> = {
   'system:controller:deployment-controller': [rule('patch', 'apps', 'deployments deployments/status')],
   'system:controller:disruption-controller': [rule(read, '', 'pods')],
   'system:controller:expand-controller': callDrivers,
-  // For its record of orphaned owners.
+  // The garbage collector keeps its record of orphaned owners in a ConfigMap.
   'system:controller:generic-garbage-collector': [rule('create', '', 'configmaps')],
   'system:controller:persistent-volume-binder': [
     ...callDrivers,
@@ -43,7 +43,7 @@ export const ownRules: Readonly<Record<string, readonly PolicyRule[]>> = {
   'system:controller:resourcequota-controller': [rule('get', '', 'resourcequotas')],
   // Upstream, the apiserver writes IPAddresses.
   'system:controller:service-cidrs-controller': [rule('create delete', 'networking.k8s.io', 'ipaddresses')],
-  // For the finalizer, which upstream writes through the status subresource.
+  // Skedia patches the Service to set its finalizer. Upstream writes it through the status subresource.
   'system:controller:service-controller': [rule('patch', '', 'services')],
   'system:controller:token-cleaner': [events],
   'system:network-policy-enforcer': [

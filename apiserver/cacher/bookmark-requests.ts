@@ -26,9 +26,9 @@ export class BookmarkRequests {
   }
 
   /**
-   * Responds without waiting for the caches, so that one which is behind delays only its own watches. The
-   * response omits the watches of other apiservers, and those whose store reports no progress.
-   * @throws StoreError
+   * Schedules a bookmark at the store's current revision for each watch in `ids`, and returns those watches.
+   * It does not wait for the caches, so a lagging cache delays only its own watches. The response omits
+   * watches on other apiservers, and watches whose cache cannot catch up. @throws StoreError
    */
   async request(ids: readonly string[]): Promise<BookmarksResponse> {
     const revision = await this.#revisions.current()
@@ -43,7 +43,8 @@ export class BookmarkRequests {
       await open?.cacher.waitFor(revision, deadlinesMs.request, signal)
       open?.watcher.bookmark(open.cacher.revision)
     } catch (error) {
-      // Send no bookmark. The client has the same deadline, and then opens its watch again.
+      // The cache did not catch up in time, so send no bookmark. The client has the same deadline, after
+      // which it reopens its watch.
       if (!(error instanceof DeadlineExceeded || error instanceof CannotCatchUp)) throw error
     }
   }

@@ -37,7 +37,10 @@ const reloadPauseMs = 100
 const progressIntervalMs = 20
 /** How long to wait for events in flight if the store does not support progress requests. */
 const eventsInFlightMs = 50
-/** The limit of `bypass`. More scans would compete for the store, and keep the cache from catching up. */
+/**
+ * The maximum number of concurrent scans in `bypass`. More would compete for the store, and keep the cache
+ * from catching up.
+ */
 const scansMax = 2
 /** Loading and catching up yield to the event loop after this many objects, or they would delay requests. */
 export const objectsPerIteration = 100
@@ -48,7 +51,10 @@ export interface CacherOptions extends HistorySource {
 
 export interface WatchStart {
   readonly prefix: string
-  /** Selects changes. The reader selects the initial objects, because decoding them all takes long. */
+  /**
+   * Filters the changes, but not the initial objects. The watch's reader filters those, because decoding them
+   * all at once would take too long.
+   */
   readonly matches: (object: StoredObject) => boolean
   /** Set if `matches` accepts only pods on this node. */
   readonly nodeName?: string | undefined
@@ -56,7 +62,10 @@ export interface WatchStart {
   readonly withInitial: boolean
   /** The current objects, if they were read from the store because the cache cannot catch up. */
   readonly present?: CurrentObjects | undefined
-  /** Send a bookmark that marks the end of the initial events, or else of the changes from the window. */
+  /**
+   * Send a bookmark after the initial events. Without initial events, send it after the changes that are
+   * replayed from the window.
+   */
   readonly withInitialEnd: boolean
   /** Resume after this revision. If undefined, start at the current one. */
   readonly afterRevision: number | undefined
@@ -95,7 +104,10 @@ export class Cacher {
   readonly #waiting = new Set<() => void>()
   #ring: EventRing | undefined
   readonly #extension = new Semaphore(1)
-  /** The window is not extended to this revision, or to an older one. Tests use 1 to provoke a 410. */
+  /**
+   * The newest revision from which the store could not supply the changes. `extendWindow` does not try it or
+   * an older one again. It starts at 1, because tests watch from revision 1 to provoke a 410.
+   */
   #lostRevision = 1
   #revision = 0
   #changes = 0
@@ -195,13 +207,16 @@ export class Cacher {
       const hasProgress = this.#pollProgress(revision)
       if (!hasProgress && this.isReady && clock.monotonicMs() - startMs >= eventsInFlightMs)
         throw new CannotCatchUp(this.#options.prefix, revision, this.#revision)
-      // The end of a load wakes every waiter, so only progress needs polling.
+      // Poll only while the cache is ready and waits for progress. The end of a load wakes every waiter.
       const pollMs = this.isReady ? stretchMs(progressIntervalMs, clock.slowdown()) : leftMs
       await this.#nextChange(Math.min(leftMs, pollMs), signal)
     }
   }
 
-  /** Resolves when the cache is ready at another revision, or when the signal aborts. It needs no timer. */
+  /**
+   * Resolves when the cache is ready at a revision other than `revision`, or when the signal aborts. It does
+   * not poll.
+   */
   async untilChangedFrom(revision: number, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && (!this.isReady || this.#revision === revision))
       await this.#nextChange(undefined, signal)
@@ -225,8 +240,8 @@ export class Cacher {
   }
 
   /**
-   * Extends a young window (`EventRing.isYoung`) back to `revision`, if the store still has the changes since
-   * then.
+   * Extends the window of recent changes back to `revision`, by reading older changes from the store. It does
+   * so only shortly after a load (see `EventRing.isYoung`), and only if the store still has the changes.
    * @throws DeadlineExceeded, StoreError, the signal's reason
    */
   async extendWindow(revision: number, signal?: AbortSignal): Promise<void> {

@@ -68,7 +68,10 @@ export async function readEarlierEvents(
   }
 }
 
-/** Undefined if the previous state has been compacted. */
+/**
+ * Converts a store event to a cache event. Returns undefined if the object's previous state has been
+ * compacted.
+ */
 async function eventOf(
   { type, kv, prevKv }: WatchEvent,
   transformer: ValueTransformer | undefined,

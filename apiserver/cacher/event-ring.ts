@@ -65,7 +65,10 @@ export class EventRing {
     this.#trim(nowMs)
   }
 
-  /** Whether the window lacks recent events only because it began after them. */
+  /**
+   * Whether the window was created less than `freshMs` ago and has evicted nothing. Such a window lacks the
+   * recent events from before its creation.
+   */
   isYoung(nowMs: number): boolean {
     return !this.#hasEvicted && nowMs - this.#startMs < this.#limits.freshMs
   }

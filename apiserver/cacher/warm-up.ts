@@ -7,7 +7,10 @@ import type { Parts } from '../parts.ts'
 
 /** A cluster is busy if it makes this many revisions between two observations. */
 export const busyRevisions = 1_000
-/** Idle watchers get a bookmark once a minute, so they resume from up to this many observations ago. */
+/**
+ * Idle watchers get a bookmark only once a minute, so they may resume from a revision that is this many
+ * observations old. The caches start that far back.
+ */
 const resumedObservations = 6
 
 export interface Observation {

@@ -1,8 +1,8 @@
 /**
  * A replica's copy of a CRD can be older than a request. The replica must not drop or refuse a field that the
- * current schema has, so the request is served again if the store has another schema. A write learns that
- * from its transaction at no cost. A read asks the store only if it would drop a field, and a refusal always
- * asks.
+ * current schema has, so it serves the request again if the store has a different schema. A write detects a
+ * different schema through a comparison in its transaction, at no extra cost. A read checks the store only if
+ * it would drop a field. A refused request always checks the store.
  */
 import { schemaRevisionOf } from '../../lib/api/apiextensions/custom-kind.ts'
 import type { Kind } from '../../lib/api/kind.ts'
@@ -20,15 +20,15 @@ import type { StoredObject } from '../storage/stored-object.ts'
 /** The errors that an outdated CRD can cause, directly or by dropping a field of the object. */
 const schemaErrorCodes = [400, 403, 405, 422]
 
-/** The request was judged by an earlier CRD, and must be served again. */
+/** The request was validated against an outdated version of its CRD, and must be served again. */
 export class SchemaOutdated extends Error {
   readonly code = 'E_SCHEMA_OUTDATED'
   override readonly name = 'SchemaOutdated'
 }
 
 /**
- * Serves a request for a custom resource. The schema of the second attempt is not older than the request, so
- * only the deletion of the CRD causes a third.
+ * Serves a request for a custom resource, and serves it again after `SchemaOutdated`. The second attempt uses
+ * a schema that is at least as new as the request, so a third attempt happens only if the CRD is deleted.
  */
 export async function withCurrentSchema(
   parts: Parts,
@@ -62,7 +62,8 @@ async function attempt(
   if (!kind || !definition) throw pageNotFound()
   const parents = parts.storage.parents()
   parents.add({ ...definition, isConfirmed, refusalBy: refusalOf(kind) })
-  // A watch keeps checking, because the CRD can change after it was confirmed.
+  // Only a watch checks the schema again after it was confirmed, because the CRD can change while the watch
+  // is open.
   const isOutdated: Exchange['isOutdated'] = async (objects) =>
     (!isConfirmed || info.verb === 'watch') && (await hasNewerSchema(parts, kind, objects, signal))
   try {
@@ -103,6 +104,6 @@ async function hasNewerSchema(
   if (lossy.length === 0) return false
   await customResources.catchUp(signal)
   const current = kinds.find(kind.group, kind.version, kind.resource)
-  // The watches of a CRD that is being deleted must still deliver the deletions.
+  // Do not end the watches of a CRD that is being deleted, because they must still deliver the deletions.
   return current !== undefined && !current.isTerminating && current.schemaRevision !== kind.schemaRevision
 }

@@ -14,7 +14,10 @@ import { objectKey } from '../storage/keys.ts'
 import { encodeForStore } from '../storage/stored-object.ts'
 import { termOf } from './fenced-requests.ts'
 
-/** Takes the response to any watch, and changes only that of a leader. */
+/**
+ * If `response` is a leader's watch of its Lease, wraps it to report a disconnection. Returns any other
+ * response unchanged.
+ */
 export function withPresence(
   parts: Parts,
   { http, user, signal }: Exchange,

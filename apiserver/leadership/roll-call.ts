@@ -13,7 +13,8 @@ import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 export function askHoldersOnSilence(parts: Parts): void {
   const { platform, config, store, storage, pacer, tasks } = parts
   config.store.onSilentMember?.((memberId) => {
-    // Ask nobody if CPU is short. That silences members too, and would delay a healthy holder's answer.
+    // Skip the roll call if this apiserver is short of CPU. A CPU shortage can also silence healthy store
+    // members, and would delay a healthy holder's renewal.
     if (pacer.isOverloaded || (store.slowdown?.() ?? 1) > 1) return
     platform.log.info('a store member is silent; asking the holders of Leases to renew', { memberId })
     tasks.run('roll call', async () => {
@@ -32,8 +33,8 @@ async function ask({ storage }: Parts, stored: StoredObject): Promise<void> {
   const lease = stored.objectOf(leases)
   const record = termRecordOf(lease)
   if (!record?.isPrompt || record.isAsked) return
-  // A standby of an older release ignores `isAsked`, and restarts its wait at any change of the Lease. With a
-  // wait of 1 ms, it loses no time.
+  // A standby of an older release ignores `isAsked`, and restarts its wait at any change of the Lease.
+  // Setting `renewsWithinMs` to 1 ms keeps that restart from delaying its takeover.
   const asked = withTermRecord(lease, { ...record, isAsked: true, renewsWithinMs: 1 })
   await storage.put(stored.key, encodeForStore(asked), stored.revision)
 }

@@ -12,7 +12,7 @@ import { keyBytes, objectKey } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
 const rememberedMax = 64
-/** The most renewals across which a write is repeated. A write rarely meets more than one. */
+/** How often a write is retried because a renewal has changed the Lease. More than one retry is rare. */
 const renewalsMax = 10
 
 /** The write was refused, because its sender does not lead. */
@@ -50,7 +50,8 @@ export class TermGuard {
   }
 
   /**
-   * `succeeded` is false only if a comparison of `request` itself has failed. @throws TermEnded; StoreError
+   * Sends `request` with an added comparison of the Lease. In the response, `succeeded` is false only if one
+   * of the request's own comparisons failed. @throws TermEnded; StoreError
    */
   async transact(
     term: TermId,

@@ -106,8 +106,9 @@ function publish(schema: Schema, dialect: SchemaDialect): Json {
 }
 
 /**
- * kubectl rejects the whole document if an array has no `items`. It also rejects null as a value in an object
- * without properties, and takes a required field that is null for missing.
+ * Omits the `type` and the `required` entries that kubectl would mishandle. kubectl rejects the whole
+ * document if an array has no `items`. It also rejects null as a value in an object without properties, and
+ * treats a required field that is null as missing.
  */
 function v2Overrides(schema: Schema) {
   const { type, nullable, properties, additionalProperties } = schema

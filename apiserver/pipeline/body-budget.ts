@@ -3,7 +3,9 @@ import { tooManyRequests } from '../../lib/api/meta/status.ts'
 import type { ByteSource, HttpRequest } from '../../lib/platform/network.ts'
 import { bodyBytesMax } from './read-body.ts'
 
-/** Smaller bodies are bounded well enough by the lengths of the queues. */
+/**
+ * Only bodies of at least this size are charged. The queue limits already bound the memory of smaller ones.
+ */
 const largeBytes = 64 * 1024
 /** The budget is per user, so a client that announces bodies and never sends them cannot block others. */
 const bytesPerUserMax = 128 * 1024 * 1024
@@ -21,7 +23,7 @@ export class BodyBudget {
     let receivedBytes = 0
     let isOver = false
     const charge = (wantedBytes: number): void => {
-      // The rest of an oversized body is discarded.
+      // Charge at most `bodyBytesMax`, because the rest of an oversized body is discarded.
       const sizeBytes = Math.min(wantedBytes, bodyBytesMax)
       if (isOver || sizeBytes < largeBytes || sizeBytes <= chargedBytes) return
       if ((this.#bytesByUser.get(user) ?? 0) >= bytesPerUserMax) throw tooManyRequests(1)

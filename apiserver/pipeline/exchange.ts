@@ -21,7 +21,10 @@ export interface Exchange {
   readonly onCost?: CostListener | undefined
   /** Converts JSON to YAML on the side server's thread. */
   readonly toYaml?: (json: Uint8Array) => Promise<Uint8Array>
-  /** Deletes a large object of a collection on the side server. Undefined leaves it to the caller. */
+  /**
+   * Deletes one object of a collection on the side server, if the object is large. Otherwise it returns
+   * undefined, and the caller deletes the object.
+   */
   readonly deleteAside?: (object: StoredObject) => Promise<HttpResponse | undefined>
   /** Set while a latency profile is recorded. */
   readonly lap?: Lap | undefined
@@ -29,7 +32,10 @@ export interface Exchange {
   readonly prefetched?: StoredObject | undefined
   /** The objects, such as the namespace, on which the request's writes depend. See `storage/parents.ts`. */
   readonly parents?: Parents | undefined
-  /** For a custom resource: whether the objects must be read with a newer schema than that of the request. */
+  /**
+   * Set for a custom resource. Resolves with true if the request's schema is outdated and would drop a field
+   * of these objects.
+   */
   readonly isOutdated?: ((objects: readonly StoredObject[]) => Promise<boolean>) | undefined
 }
 

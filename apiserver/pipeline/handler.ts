@@ -173,7 +173,8 @@ async function admit<R extends HttpResponse | HttpUpgrade>(
   const deadlineMs = parts.clock.monotonicMs() + timeoutMs
   state.waitMsMax = timeoutMs / 4
   const userAgent = http.headers['user-agent']
-  // A route sees only a body that the budget has covered.
+  // The route gets only the body that `withBody` has read and charged to the budget, and never the original
+  // stream.
   const execute = async (signal: AbortSignal, body: Uint8Array = noBody): Promise<R> => {
     const seats = await flow.enter(signal, { userAgent, bodyBytes: body.length, waitMsMax: state.waitMsMax })
     lap?.('queueing')

@@ -82,7 +82,10 @@ function wantedUserOf(request: RequestHeaders): User | undefined {
   throw badRequest('requested groups, uid or extra without impersonating a user: set Impersonate-User')
 }
 
-/** The process of `--fake-nodes` acts as each of its nodes. RBAC cannot grant that by a pattern. */
+/**
+ * Whether the `--fake-nodes` process is impersonating one of its nodes. RBAC cannot grant that, because its
+ * rules have no patterns for names.
+ */
 function isOwnSimulatedNode(sender: User, wanted: User): boolean {
   return (
     sender.groups.includes('system:simulated-nodes') &&

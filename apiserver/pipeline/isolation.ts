@@ -1,7 +1,8 @@
 /**
- * An apiserver that reaches no store member sends its clients away. Their watches would stay silent, and
- * client-go keeps a connection for as long as it answers pings. So the watches end, and each refusal closes
- * its connection. A Service or another load balancer can then choose a different apiserver.
+ * An apiserver that cannot reach any store member disconnects its clients. Otherwise their watches would stay
+ * silent, because client-go keeps a connection for as long as the server answers pings. The apiserver
+ * therefore ends its watches, and closes the connection of each request that it refuses. A Service or another
+ * load balancer can then choose a different apiserver.
  */
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import { livenessClock, sleep } from '../../lib/platform/clock.ts'
@@ -10,7 +11,10 @@ import type { Parts } from '../parts.ts'
 import { errorResponse } from './error-response.ts'
 import type { Route } from './exchange.ts'
 
-/** Wraps `route` with the check. A restart of the whole store is usually over before the check fails. */
+/**
+ * Wraps `route` so that it refuses requests while the store is unreachable. A restart of the whole store
+ * usually ends before the refusals begin.
+ */
 export function withIsolationCheck(
   { platform, store, cachers, tasks, readiness }: Parts,
   route: Route,

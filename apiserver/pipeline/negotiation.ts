@@ -16,7 +16,7 @@ export type Transform = 'none' | 'Table' | 'PartialObjectMetadata' | 'PartialObj
 export interface Representation {
   readonly mediaType: MediaType
   readonly as: Transform
-  /** `v1` or `v1beta1` of meta.k8s.io for a transform. */
+  /** The version of meta.k8s.io, `v1` or `v1beta1`, in which a Table or PartialObjectMetadata is returned. */
   readonly asVersion: string
 }
 

@@ -28,7 +28,7 @@ interface Allocation extends Owner {
   readonly atMs: number
 }
 
-/** An item as it was allocated at a revision of the store. */
+/** An allocated item, with the store revision at which it was allocated. */
 export interface Claim {
   readonly item: string
   readonly revision: number
@@ -68,7 +68,8 @@ export class Allocator {
         sometimes('registry: a leaked allocation is reclaimed')
       }
       const result = await storage.put(key, value, found?.revision ?? 0)
-      // If the owner had the item already, a concurrent update may use it. Revision 0 prevents its release.
+      // If the owner already held the item, a concurrent update may be using it. Return revision 0, so that a
+      // rollback does not release the item.
       if (result.outcome === 'written') return { item, revision: isOwn ? 0 : result.object.revision }
       found = result.found
     }

@@ -35,7 +35,10 @@ import { admitting, attributesOf, type WriteOutcome, type WriteScope, writtenOut
 
 /** Matches upstream's retry limit for `generateName`. */
 const nameAttemptsMax = 8
-/** See `admittingNew`. Deleting a namespace and creating it again takes longer than this. */
+/**
+ * Admission counts as slow after this time; see `admittingNew`. Deleting and recreating a namespace takes
+ * longer.
+ */
 const slowAdmissionMs = 20
 
 /** @throws ApiError 400, 403, 409, 422; StoreError; OutcomeUnknown */
@@ -66,9 +69,11 @@ export async function createOnce(
   const { validated, withoutDefaults } = await prepareCreate(parts, scope, given)
   const prepared = await runCreateHook(parts, scope, validated)
   const written = withHook(prepared, async (object) => {
-    // kube-apiserver adds the defaults of a status only when it reads the object back.
+    // Admission sees the status without its defaults, because kube-apiserver adds those only when it reads
+    // the object back.
     const shown = withFields(object, { status: withoutDefaults(object.status) })
-    // A resourceVersion is refused after admission, as in kube-apiserver, but must not be charged to a quota.
+    // As in kube-apiserver, a create with a resourceVersion is refused only after admission. Admit it as a
+    // dry run, so that it is not charged to a quota.
     const isRefused = !scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? '')
     const judged = isRefused ? { ...scope, dryRun: true } : scope
     await admittingNew(parts, scope, () => parts.admission.validate(createAttributes(judged, shown)))
@@ -77,7 +82,7 @@ export async function createOnce(
     return { stored, isWritten: stored !== undefined }
   })
   const { stored } = await written.catch((error: unknown) => {
-    // The quota plugin finds a duplicate before the store does.
+    // The quota plugin detects that the name is taken before the write reaches the store.
     if (isAlreadyExists(error)) return { stored: undefined }
     throw error
   })
@@ -125,9 +130,10 @@ async function prepareCreate(
 }
 
 /**
- * Runs an admission phase, and confirms the parents meanwhile if it is slow. A parent that is replaced during
- * the request must refuse the write, but one that a stale cache had missed must not. At the commit, the two
- * cases could no longer be told apart.
+ * Runs an admission phase. If the phase is slow, this also reads the parents from the store in the meantime.
+ * At the commit, a parent with an unexpected revision has two possible causes. If it was replaced during the
+ * request, the write must be refused. If the cache was merely stale, the write must succeed. Only a read
+ * during the request can tell the two apart.
  */
 function admittingNew<T>({ clock }: RegistryParts, scope: WriteScope, phase: () => Promise<T>): Promise<T> {
   // The error is ignored here, because the write throws a parent's refusal again.
@@ -137,7 +143,10 @@ function admittingNew<T>({ clock }: RegistryParts, scope: WriteScope, phase: () 
   return admitting(scope, phase).finally(() => timer.cancel())
 }
 
-/** Removes from a status what defaulting has added. A zero is not a default: Go always writes it. */
+/**
+ * Returns a function that removes the status fields that defaulting has added. It keeps fields with the value
+ * zero, because Go always serializes them.
+ */
 function removerOfDefaults(before: unknown, after: unknown): (status: unknown) => unknown {
   if (before === undefined && after !== undefined) return () => undefined
   const added = Object.entries(isObject(after) ? after : {})

@@ -103,13 +103,19 @@ export async function deleteObject(
   }
 }
 
-/** During a grace period, only a request for a shorter one has any effect or reaches admission. */
+/**
+ * Whether the object is in a grace period that this request would not shorten. Such a request has no effect,
+ * and does not reach admission.
+ */
 function isGracePending({ metadata }: KubeObject, { gracePeriodSeconds = Infinity }: DeleteOptions): boolean {
   const current = metadata.deletionGracePeriodSeconds ?? 0
   return current > 0 && (gracePeriodSeconds < 0 ? 1 : gracePeriodSeconds) >= current
 }
 
-/** As in kube-apiserver, admission sees the grace period that a first deletion will have. */
+/**
+ * Adds the effective grace period to the options of an object's first deletion, so that admission sees it, as
+ * in kube-apiserver.
+ */
 function withGracePeriod(kind: Kind, object: KubeObject, options: DeleteOptions): DeleteOptions {
   if (kind.gracePeriodSeconds === undefined || object.metadata.deletionTimestamp !== undefined) return options
   return { ...options, gracePeriodSeconds: gracePeriodOf(kind, object, options) }
@@ -132,7 +138,8 @@ export function planDeletion(
   options: DeleteOptions,
   nowMs: number,
 ): DeletionPlan {
-  // An earlier deletion is about to remove this pod. A finalizer of a propagation policy must not undo that.
+  // A grace period of 0 means that an earlier deletion is about to remove this pod. Do not prevent that by
+  // adding the finalizer of a propagation policy.
   const isDecided = kind.gracePeriodSeconds !== undefined && object.metadata.deletionGracePeriodSeconds === 0
   if (isDecided && isDeletable(kind, object)) return { action: 'remove' }
   const finalizers = plannedFinalizers(kind, object, options.propagationPolicy)
@@ -163,7 +170,10 @@ export function isDeletable(kind: Kind, object: KubeObject): boolean {
   )
 }
 
-/** Whether a finalizer stands for a propagation policy. A deletion with another policy drops only these. */
+/**
+ * Whether the finalizer represents a propagation policy. A deletion with a different policy removes only such
+ * finalizers.
+ */
 function isOfPolicy(finalizer: string): boolean {
   return finalizer === orphanFinalizer || finalizer === foregroundFinalizer
 }
@@ -264,7 +274,7 @@ async function executePlan(
     if (!found || !latest || latest.metadata.uid !== object.metadata.uid) return { object, isGone: true }
     current = found
   }
-  // The kubelet or pod garbage collection removes it.
+  // Give up after too many conflicts. The kubelet or the pod garbage collector removes the marked pod later.
   return { object, isGone: false }
 }
 

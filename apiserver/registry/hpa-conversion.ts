@@ -225,7 +225,10 @@ function parseOr(text: string, fallback: unknown): unknown {
   }
 }
 
-/** Omits an empty map, which would hide from the field managers who adds the first annotation. */
+/**
+ * Returns the metadata with these annotations. An empty map is omitted, because field management would
+ * otherwise not record who adds the first annotation.
+ */
 function withAnnotations({ metadata }: KubeObject, annotations: JsonObject): JsonObject {
   const { annotations: _previous, ...rest } = metadata
   return Object.keys(annotations).length === 0 ? rest : { ...rest, annotations }

@@ -96,7 +96,9 @@ export function attributesOf(
   }
 }
 
-/** Runs one phase of admission. A latency profile counts what precedes it as validation. */
+/**
+ * Runs one phase of admission. For a latency profile, the time before the phase is recorded as validation.
+ */
 export function admitting<T>({ lap }: WriteScope, phase: () => Promise<T>): Promise<T> {
   lap?.('validation')
   return lap ? phase().finally(() => lap('admission')) : phase()

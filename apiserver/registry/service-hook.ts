@@ -57,7 +57,10 @@ interface Allocators {
 interface Ledger {
   readonly owner: Owner
   readonly dryRun: boolean
-  /** Gets the ServiceCIDR of each address, which must still admit the Service when its write commits. */
+  /**
+   * The ServiceCIDR of each allocated address is added here, so that the write commits only while that
+   * ServiceCIDR still admits the Service.
+   */
   readonly parents: WriteScope['parents']
   readonly takenAddresses: Claim[]
   readonly takenPorts: Claim[]
@@ -366,7 +369,8 @@ async function releaseAll(
     : []
   const kept = new Set(portItems(after))
   const ports = portItems(before).filter((item) => !kept.has(item))
-  // After an update, keep an item that a later update has taken again. After a deletion, release all.
+  // After an update, release only items that no later update has allocated again. After a deletion, release
+  // every item.
   const revision = next ? Number(previous.metadata.resourceVersion) : Number.POSITIVE_INFINITY
   const claimOf = (item: string): Claim => ({ item, revision })
   await release(allocators, previous.metadata.uid, addresses.map(claimOf), ports.map(claimOf))

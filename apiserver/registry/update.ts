@@ -162,7 +162,8 @@ async function prepareUpdate(
     ...problemsOf(release, scope, object, current),
   ])
   const complete = withReturnedFields(object, kind.definition)
-  // A part that an earlier release stored without those fields keeps its form, so that no rollout starts.
+  // If a part of the object equals the stored one except for defaults, keep the stored form. An earlier
+  // release may have stored a pod template without those defaults, and adding them would start a rollout.
   const result = complete === object ? object : inFormOf(kind.definition, complete, current)
   if (problems.length === 0 && isSameObject(result, current)) return result
   throw invalid({ group: kind.group, resource: kind.kind }, attempt.name, problems)
@@ -272,8 +273,8 @@ async function swap(
 ): Promise<AttemptResult> {
   if (next.metadata.deletionTimestamp !== undefined && isDeletable(scope.kind, next)) {
     sometimes('registry: removing the last finalizer deletes the object')
-    // Confirm a cached object first. If the delete's response were lost, an object that was already gone
-    // would count as deleted by this request.
+    // If the object came from the cache, confirm it against the store first. Otherwise, if the delete's
+    // response were lost, an object that was already gone would count as deleted by this request.
     const retry = await retryIfStale(parts, attempt)
     if (retry) return retry
     const result = await parts.storage.delete(attempt.key, attempt.stored.revision, scope.term)

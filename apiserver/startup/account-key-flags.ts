@@ -11,7 +11,7 @@ export interface AccountKeyFlags {
   readonly serviceAccountSigningEndpoint?: string
 }
 
-/** Ends with a usage error unless the flags name both keys, or else a signer. */
+/** Exits with a usage error unless the flags name either both key files or an external signer. */
 export function checkAccountKeyFlags(command: Command): void {
   const flags = command.opts<AccountKeyFlags>()
   const keys = [flags.serviceAccountKeyFile, flags.serviceAccountSigningKeyFile].filter(Boolean)

@@ -128,7 +128,10 @@ async function readAudit(
   }
 }
 
-/** Kubernetes 1.36 began to delete rotated files by default, and gave the size 0 a meaning. */
+/**
+ * Returns the limits of the audit log. From Kubernetes 1.36, rotated files are deleted by default, and a size
+ * of 0 means unlimited.
+ */
 function retentionOf(flags: ServingFlags, minor: number) {
   const [sizeOfZero, backups, days] = minor >= 36 ? [Number.POSITIVE_INFINITY, 100, 366] : [100, 0, 0]
   return {

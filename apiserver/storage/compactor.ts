@@ -61,9 +61,9 @@ export async function runCompactor(
 const reclaimPauseMs = 2000
 
 /**
- * Returns a function to call with each error of the store. If the store is out of space, it compacts all
- * history at once: deleted objects free nothing before that, and the store refuses the put with which a
- * regular round begins. Watchers that are behind must then list again.
+ * Returns a function to call with each store error. If the store is out of space, that function compacts all
+ * history at once. Deleted objects free no space until they are compacted, and a regular round of compaction
+ * cannot run, because the full store refuses its initial put. Watchers that are behind must then list again.
  */
 export function reclaimingSpace(
   { clock, log }: { readonly clock: Clock; readonly log: Log },

@@ -31,7 +31,7 @@ import { type WriteFence, WriteFences } from './write-fences.ts'
 
 const fencesMax = 30
 const marginBytes = 1024
-/** A smaller value is far below any usable size limit. */
+/** Only a value above this size is padded by `marginOf`. A smaller one is far below any usable size limit. */
 const largeValueBytes = 256 * 1024
 
 /** The write may or may not have been applied. */
@@ -64,7 +64,10 @@ export interface WriteConditions {
   readonly term?: TermId | undefined
   /** The write applies only while these parents admit it. */
   readonly parents?: Parents | undefined
-  /** The write sets `deletionTimestamp`. For a parent, it also puts the marker of `parents.ts`. */
+  /**
+   * Set if the write sets `deletionTimestamp`. If the object is a parent, the write also puts its terminating
+   * marker (see `parents.ts`).
+   */
   readonly beginsDeletion?: boolean
   /** The write must leave space below the store's size limit for the fields that a deletion adds. */
   readonly needsMargin?: boolean
@@ -162,7 +165,8 @@ export class ObjectStorage {
   }
 
   /**
-   * @returns undefined if only a parent or the fence prevented the write. A fence does so after a restart.
+   * @returns undefined if the write failed only on the comparison of a parent or of the fence. The fence's
+   * comparison can fail after the apiserver has restarted.
    */
   async #put(
     { key, value, expectedRevision }: Write,
@@ -195,12 +199,13 @@ export class ObjectStorage {
     sometimes('storage: a lost write turns out to have been applied', movedBy === 'this write')
     if (foundFence && movedBy === 'this write')
       return { outcome: 'written', object: new StoredObject(key, foundFence.modRevision, value) }
-    // A process with the same name may have overwritten this write's token. An absent object proves nothing,
-    // because it may have been created and deleted.
+    // Another process with the same name may have overwritten this write's token in the fence, so the outcome
+    // is unknown. Even an absent object proves nothing, because it may have been created and deleted.
     if (movedBy === 'another' && found?.modRevision !== expectedRevision)
       throw new OutcomeUnknown(`write of ${key}`)
     if ((found?.modRevision ?? 0) === expectedRevision) return undefined
-    // A revision never recurs, but absence does: a delayed create could still apply after a deletion.
+    // A delayed update can never apply, because the revision that it expects does not recur. A delayed create
+    // could still apply once the object is deleted, so cancel it through the fence.
     const revision = hadUnknown && expectedRevision === 0 ? await this.#cancel(key, fence) : undefined
     if (revision !== undefined) return { outcome: 'written', object: new StoredObject(key, revision, value) }
     return { outcome: 'stale', found: await this.#read(found) }
@@ -284,7 +289,10 @@ function rangeResult(response: TxnResponse, index: number): KeyValue | undefined
   return result?.type === 'range' ? result.kvs[0] : undefined
 }
 
-/** Pads a request with a comparison that always holds, because only the store knows its size limit. */
+/**
+ * Returns a comparison that always holds, and only makes the request larger. Only the store knows its size
+ * limit, so this padding is how a write reserves space below that limit.
+ */
 function marginOf(key: string) {
   return {
     key: keyBytes(`${key}/${'%'.repeat(marginBytes)}`),

@@ -19,13 +19,13 @@ const parentKey = /^\/registry\/(namespaces|servicecidrs|apiextensions\.k8s\.io\
 
 export interface Parent {
   readonly key: string
-  /** The revision by which the request has judged the parent. */
+  /** The parent's revision when the request checked it. */
   readonly revision: number
   /** Whether that revision has been current at some time during the request. */
   readonly isConfirmed: boolean
   /**
-   * Returns the error with which a later state refuses the write, if it does. A confirmed parent that has
-   * been replaced by another of its name counts as absent.
+   * Returns the error to refuse the write with, if the parent's current state no longer admits it. A
+   * confirmed parent that was deleted and recreated under the same name counts as absent.
    */
   readonly refusalBy: (current: StoredObject | undefined, wasConfirmed: boolean) => Error | undefined
 }
@@ -36,7 +36,10 @@ export interface ParentReader extends Pick<StoreClient, 'range'> {
 }
 
 interface Seen extends Parent {
-  /** Replaces the comparison of `revision` once the parent has changed. */
+  /**
+   * Set once the parent has changed. These comparisons then replace that of `revision`, and hold until the
+   * parent's deletion begins.
+   */
   readonly untilDeleted?: readonly Compare[]
 }
 
@@ -56,8 +59,8 @@ export class Parents {
   }
 
   /**
-   * The comparisons that a write adds to its transaction. Once one has failed, it never holds again.
-   * @throws the refusal of a parent
+   * Returns the comparisons that a write adds to its transaction. A comparison that has failed never holds
+   * again. @throws the refusal of a parent
    */
   compares(): readonly Compare[] {
     if (this.#refusal) throw this.#refusal
@@ -67,7 +70,10 @@ export class Parents {
     )
   }
 
-  /** Judges the parents by their current state. @throws the refusal of a parent; StoreError */
+  /**
+   * Reads the parents from the store, and checks that they still admit the write. @throws the refusal of a
+   * parent; StoreError
+   */
   async confirm(): Promise<void> {
     await Promise.all([...this.#seen.values()].map((parent) => this.#confirm(parent)))
     if (this.#refusal) throw this.#refusal
@@ -75,7 +81,7 @@ export class Parents {
 
   async #confirm(parent: Seen): Promise<void> {
     const { key, revision, isConfirmed } = parent
-    // Read only the revisions first, because a CRD can have a megabyte and has rarely changed.
+    // Read the revision without the value first, because a CRD can be a megabyte in size and rarely changes.
     const response = await this.#reader.range({ key: keyBytes(key), keysOnly: true })
     const { createRevision = 0, modRevision = 0 } = response.kvs[0] ?? {}
     if (modRevision === revision) {
@@ -93,7 +99,10 @@ export class Parents {
   }
 }
 
-/** The operations that put a parent's marker when its deletion begins, or remove the marker with it. */
+/**
+ * Returns the operations that put a parent's terminating marker when its deletion begins, or delete the
+ * marker together with the parent.
+ */
 export function markerOperations(key: string, type: 'put' | 'delete'): readonly Operation[] {
   if (!parentKey.test(key)) return []
   return [type === 'put' ? { type, key: markerOf(key), value: keyBytes('{}') } : { type, key: markerOf(key) }]

@@ -152,7 +152,10 @@ export class StoredObject {
     this.#message = undefined
   }
 
-  /** Call this after a scan, which would leave a second copy of every large object in the cache. */
+  /**
+   * Drops the cached forms of a large object. Call this after a scan, which would otherwise leave a decoded
+   * copy of every large object in the cache.
+   */
   forgetIfLarge(): void {
     if (this.value.length > largeBytes) this.forget()
   }

@@ -13,7 +13,7 @@ export interface WriteFence {
   readonly compare: Compare
   /** For the success branch. */
   readonly put: Operation
-  /** Moves the fence without this write's token, so that no delayed attempt can succeed. */
+  /** Overwrites the fence without this write's token, so that no delayed attempt can succeed. */
   readonly cancel: Operation
   /** For the failure branch. */
   readonly read: Operation

@@ -119,8 +119,8 @@ function deletionOf(request: ResourceExchange, eviction: KubeObject) {
 }
 
 /**
- * Pending, finished and terminating pods are evicted without checking a budget.
- * @returns whether the pod was spared the budget only because it is not ready yet
+ * Charges the eviction to the pod's disruption budget. Pending, finished and terminating pods are exempt.
+ * @returns true if the pod was exempt only because it is not ready yet
  */
 async function spendBudgets(
   parts: Parts,

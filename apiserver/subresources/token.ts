@@ -144,7 +144,8 @@ async function nodeOf(
   const name = fieldOf(pod['spec'], 'nodeName')
   if (typeof name !== 'string' || name === '') return undefined
   const key = objectKey(nodes, '', name)
-  // As upstream, from the cache: the claim is only informational.
+  // As upstream does, read the Node from the cache. A stale copy is harmless, because the token's node claim
+  // is only informational.
   const node = parts.cachers.peek(nodes, key) ?? (await parts.storage.get(key))
   return { name, uid: node?.object().metadata.uid ?? '' }
 }

@@ -78,7 +78,8 @@ function patcherOf({ kind, http }: ResourceExchange, patch: unknown): (current: 
       return (current) => {
         const document = inGoForm(current, { kind: 'struct', name: kind.definition })
         const patched = applyJsonPatch(document, patch)
-        // The zero values of the Go form must not turn a no-op into a write.
+        // Compare with the Go form of the object, so that the zero values which that form adds do not turn a
+        // no-op patch into a write.
         return deepEqual(patched, document) ? current : patched
       }
     case mergePatchType:

@@ -51,7 +51,10 @@ interface Format {
 
 export type ToYaml = (json: Uint8Array) => Promise<Uint8Array>
 
-/** A list up to this stored size is sent in one piece, which can be compressed. Every page is smaller. */
+/**
+ * A list up to this stored size is sent as one buffer, which can be compressed. A page of a paginated list is
+ * always below this size.
+ */
 const bufferedBytesMax = 32 * 1024 * 1024
 const chunkBytes = 256 * 1024
 
@@ -212,7 +215,10 @@ function jsonFormat(context: EncodeContext, head: ListHead, first: StoredObject 
   }
 }
 
-/** The stored bytes are shared if they start with `typeHead`, as those that Skedia has written do. */
+/**
+ * Returns an object's JSON without `apiVersion` and `kind`. It avoids decoding if the stored bytes start with
+ * `typeHead`, as all objects that Skedia has written do.
+ */
 function withoutType(kind: Kind, stored: StoredObject, typeHead: Buffer): readonly Uint8Array[] {
   const [first, ...rest] = jsonFromStorage(kind, stored)
   if (first && typeHead.equals(first.subarray(0, typeHead.length)))

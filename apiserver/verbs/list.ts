@@ -28,7 +28,10 @@ import { type ListOptions, parseRevision, type Selection } from './list-options.
 
 /** A page ends early once it has this size, which the API allows. 500 of the largest objects are 750 MB. */
 const pageBytesMax = 16 * 1024 * 1024
-/** A page begins with a read of this many objects, whose size tells how many more will fit. */
+/**
+ * The first store read of a page fetches this many objects. Their size predicts how many more fit in the
+ * page.
+ */
 const sampleCount = 16
 
 export interface ListRequest {

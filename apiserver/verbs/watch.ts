@@ -67,8 +67,8 @@ export async function watchObjects(
     const present = await waitUntilFresh(sources, cacher, request, revision)
     const watcher = startWatcher(cacher, request, revision, present)
     const seconds = options.timeoutSeconds || minRequestTimeoutSeconds * (1 + platform.random.float())
-    // A client that asks for bookmarks resumes its watch, so its timeout only sheds dead connections and need
-    // not be exact.
+    // A client that asks for bookmarks resumes its watch after the timeout, which then only serves to close
+    // dead connections. The timeout can therefore use the liveness clock, which a simulation may skip.
     const clock = options.allowBookmarks ? livenessClock(platform.clock) : platform.clock
     const id = options.allowBookmarks ? uuid(platform.random) : undefined
     const onEnd = id ? sources.cachers.bookmarks.register(id, cacher, watcher) : undefined
@@ -143,7 +143,10 @@ function startWatcher(
   })
 }
 
-/** The watch must end rather than drop a field that its CRD may have gained. The client then resumes it. */
+/**
+ * Whether the CRD may have gained a field that this watch's schema would drop. The watch must then end, and
+ * the client resumes it with the new schema.
+ */
 async function needsNewerSchema({ isOutdated }: WatchRequest, items: readonly WatchItem[]): Promise<boolean> {
   const objects = items.filter((item) => item.kind === 'event').map((item) => item.object)
   return (await isOutdated?.(objects).catch(() => true)) ?? false

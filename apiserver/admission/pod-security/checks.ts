@@ -231,7 +231,10 @@ function windowsHostProcess(pod: PodLike): Violation | undefined {
   }
 }
 
-/** With a host, a probe makes the kubelet send requests to any address that the node can reach. */
+/**
+ * Forbids `host` in probes and hooks, with which a pod could make the kubelet send requests to any address
+ * that the node can reach.
+ */
 function probeHosts(pod: PodLike): Violation | undefined {
   const hostsOf = ({ livenessProbe, readinessProbe, startupProbe, lifecycle }: AnyContainer) =>
     [livenessProbe, readinessProbe, startupProbe, lifecycle?.postStart, lifecycle?.preStop]

@@ -38,7 +38,10 @@ export function countCall(metrics: Metrics, { name, type, operation, seconds, ou
   })
 }
 
-/** Removes the series of all other webhooks of this type, which upstream never removes. */
+/**
+ * Removes the metric series of the webhooks of this type that are not in `names`. Upstream never removes the
+ * series of a deleted webhook.
+ */
 export function keepSeries(metrics: Metrics, type: WebhookCall['type'], names: readonly string[]): void {
   metrics.prune(({ name = '', type: own }) => own === type && name.includes('.') && !names.includes(name))
 }

@@ -274,7 +274,7 @@ export class FlowControl {
     return wanted + this.#keptByOthers(level) <= this.#refresh().seats
   }
 
-  /** The seats that other levels are using or do not lend. */
+  /** The seats that `level` cannot borrow, because other levels are using them or never lend them. */
   #keptByOthers(level: Level): number {
     let kept = 0
     for (const other of this.#levels.values())

@@ -18,10 +18,14 @@ export const costPerIteration = 16
 const costPerIterationWhileAccepting = 2
 /** Iterations stay short this long after an accept: the handshake and first request need five or six more. */
 const handshakeMs = 500
-/** Bounds the work that resumes at once when the store responds, and the store's queue ahead of a Lease. */
+/**
+ * The maximum total cost of a lane's executing requests. It bounds the work that resumes at once when the
+ * store responds, and the number of store requests that can be ahead of a Lease renewal.
+ */
 const executingCostPerLane = 128
 /**
- * A request that has run this long is waiting for something else, such as a webhook, and no longer counts.
+ * A request that has run this long is waiting for something else, such as a webhook. It then no longer counts
+ * towards its lane's executing cost.
  */
 const executingMsMax = 500
 /** Divided between the clients that wait in a lane. A client's first request is always queued. */
@@ -154,7 +158,7 @@ export class Pacer {
   }
 
   #start(lane: Lane, request: PacedRequest): () => void {
-    // Capped, so that one large request does not close its lane.
+    // The cost is capped, so that one large request cannot use up its lane's limit and block the lane.
     let cost = Math.min(request.cost, costPerIteration)
     this.#budget -= cost
     lane.executingCost += cost

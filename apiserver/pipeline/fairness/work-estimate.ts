@@ -10,10 +10,16 @@ const bodyBytesPerCost = 8 * 1024
 const seatsMax = 10
 /** The largest fraction of a level's nominal seats that one request takes. */
 const levelShareMax = 0.15
-/** Served from the watch cache's index. */
+/**
+ * Matches a field selector for the pods of one node. Such a list is cheap, because the watch cache indexes
+ * pods by node.
+ */
 const oneNodeSelector = /(?:^|,)spec\.nodeName==?[^,=]/
 
-/** `objects`: how many objects of the resource are stored, if known. */
+/**
+ * Returns the number of seats that a request takes. `objects` is the number of stored objects of the
+ * resource, if known.
+ */
 export function seatsOf(
   info: RequestInfo,
   objects: number | undefined,
