@@ -61,7 +61,10 @@ const filesPeriodMs = 1000
 /** With neither source configured, the loop only removes orphaned mirror pods. */
 const idlePeriodMs = 60_000
 const hostPortsPeriodMs = 30_000
-/** A node that has just started, or recovered, loses its taints within this time. */
+/**
+ * A node that has just started or recovered loses its taints within this time, so a taint is reported as a
+ * problem only after it.
+ */
 const obstacleGraceMs = 10_000
 
 export interface Kubelet extends Component {
@@ -69,7 +72,10 @@ export interface Kubelet extends Component {
   readonly port: number | undefined
   /** Whether the Node's status has been written since startup. */
   isRegistered(): boolean
-  /** Whether a pod has yet to get new tokens and files from this process, which a key rotation awaits. */
+  /**
+   * Whether some pod's volumes still hold tokens and files from an earlier kubelet. A key rotation waits
+   * until this is false.
+   */
   hasStaleVolumes(): boolean
   /** What keeps this node from running a new pod, or from cleaning up after one. */
   problems(): readonly NodeProblem[]
@@ -102,7 +108,10 @@ class RunningKubelet implements Kubelet {
   readonly #tasks: TaskGroup
   readonly #events: EventRecorder
   readonly #informers: Informers
-  /** Startup does not wait for these, because an earlier release's apiservers refuse to list policies. */
+  /**
+   * Startup does not wait for these informers, because the apiservers of an earlier release do not let a
+   * kubelet list NetworkPolicies.
+   */
   readonly #policyInformers: Informers
   readonly #pods: SharedInformer<Pod>
   readonly #services: SharedInformer<Service>

@@ -143,7 +143,8 @@ async function ownServerIdentity({ files }: Platform, flags: KubeletFlags): Prom
 }
 
 /**
- * The server reads the CA for each new connection. While the file is missing or empty, the last one applies.
+ * Returns an identity that rereads the client CA file for each new connection. While the file is missing or
+ * empty, the last CA stays in use.
  */
 function withLiveCa({ files }: Platform, flags: KubeletFlags, identity: TlsIdentity): TlsIdentity {
   if (!featuresOf(flags).gates.ReloadKubeletClientCAFile) return identity

@@ -60,7 +60,8 @@ export async function startContainer(context: WorkerContext, request: StartReque
   const id = containerIdOf(context, request.pod.metadata.uid, container.name, request.attempt)
   try {
     const spec = await specFor(context, request, id)
-    // Nothing is awaited between the last check and `create`, so a fault sees every start that it has missed.
+    // Wait while an injected fault holds the pod. Nothing is awaited between the last check and `create`, so
+    // a fault that begins later always finds the container that is being started.
     while (host.isPodHeld(request.pod)) {
       if (request.hookSignal.aborted)
         return { waiting: { reason: 'ContainerCreating', message: '' }, isQuick: true }
@@ -159,7 +160,10 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
   })
 }
 
-/** On a simulated node, no init container writes the files. */
+/**
+ * Drops the variables with `fileKeyRef`. On a simulated node, no init container writes the files that they
+ * refer to.
+ */
 function withoutFileVariables(container: Container): Container {
   return { ...container, env: container.env?.filter(({ valueFrom }) => !valueFrom?.fileKeyRef) }
 }
@@ -216,7 +220,8 @@ async function systemMounts(
   for (const [destination, text] of Object.entries(texts)) {
     if (taken.has(destination)) continue
     const name = destination.slice(destination.lastIndexOf('/') + 1)
-    // The hostname and resolv.conf belong to the sandbox, so what an init container writes to them lasts.
+    // The hostname file and resolv.conf are written once per sandbox, so an init container's changes to them
+    // persist.
     const isOfSandbox = name !== 'hosts'
     mounts.push({
       type: 'bind',

@@ -161,7 +161,8 @@ export class ContainerWorker implements ContainerWork {
 
   /** The pod is terminating: cancels the postStart hook and shortens any running grace period. */
   terminateBy(deadlineMs: number): void {
-    // A start in flight may still succeed, so the exit of the container that it replaces is not final yet.
+    // Keep `#replaced` while a start is in flight. That start may still succeed, so the exit of the replaced
+    // container is not final yet.
     if (this.#operation !== 'starting') this.#replaced = undefined
     this.#hook?.abort()
     this.#grace?.shorten(deadlineMs)
@@ -195,7 +196,8 @@ export class ContainerWorker implements ContainerWork {
         await work(signal)
       } catch (error) {
         this.#replaced = undefined
-        // Wait, because the plan repeats the action at once: a hot loop while the runtime is down.
+        // Pause before failing. The plan repeats the action at once, which would be a busy loop while the
+        // runtime is down.
         await sleep(this.#parent.context.platform.clock, quickBackoff.initialMs, signal)
         throw error
       } finally {

@@ -78,12 +78,16 @@ export function containerEnvironment(
   return Array.from(values, ([name, value]) => ({ name, value }))
 }
 
-/** Limits what `$(NAME)` references insert. Linux starts no process with larger arguments and environment. */
+/**
+ * The limit on the total text that `$(NAME)` references insert. Linux cannot start a process whose arguments
+ * and environment are larger.
+ */
 const insertedLengthMax = 6 * 1024 * 1024
 
 /**
- * Returns a function that replaces `$(NAME)` with the variable's value and `$$` with `$`. Its calls share one
- * limit, because each variable can double the one before it. It throws ContainerConfigError beyond that.
+ * Returns a function that replaces `$(NAME)` with the variable's value and `$$` with `$`. All calls of the
+ * function share one size limit, because each variable can be twice as long as the previous one. Beyond the
+ * limit, the function throws ContainerConfigError.
  */
 export function expander(
   values: ReadonlyMap<string, string>,
@@ -98,7 +102,8 @@ export function expander(
     if (insertedLength <= insertedLengthMax) return value
     throw new ContainerConfigError(`references such as $(${name}) expand to more than 6 MiB`)
   }
-  // An unclosed reference takes the rest of the text, which would otherwise be scanned again for each `$(`.
+  // The last alternative consumes the rest of the text after an unclosed `$(`. Otherwise that text would be
+  // scanned again for each further `$(`.
   return (text) => text.replace(/\$\$|\$\(([^)]*)\)|\$\(.*/gs, replace)
 }
 

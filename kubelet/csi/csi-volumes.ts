@@ -64,7 +64,7 @@ export class CsiVolumes {
   readonly #options: CsiVolumesOptions
   /** Mounts made by this process. Recorded ones may have been lost in a reboot. */
   readonly #mounted = new Set<string>()
-  /** The targets whose unstaging waits for another try. */
+  /** The target paths of the volumes whose NodeUnstage has failed and will be retried. */
   readonly #unstaging = new Set<string>()
   /** The tail of each volume's operation queue. */
   readonly #queues = new Map<string, Promise<unknown>>()
@@ -97,7 +97,8 @@ export class CsiVolumes {
     try {
       return await found.driver.call(method, request, signal)
     } catch (error) {
-      // Node plugins often come without the controller service: another node may have it.
+      // Many node plugins do not implement the controller service. Report 404, because the driver on another
+      // node may implement it.
       if (error instanceof RpcError && error.code === grpcCodes.unimplemented)
         throw notFound(csiDrivers, name)
       throw error
@@ -224,7 +225,8 @@ export class CsiVolumes {
     await driver.call('NodeUnpublishVolume', { volumeId, targetPath: driver.toDriverPath(target) })
     this.#mounted.delete(target)
     await host.removeDirectory(target)
-    // The pod may go now. The record stays, and keeps the volume attached, until the volume is unstaged.
+    // A failed NodeUnstage does not block the pod's deletion. The mount record stays, and keeps the volume
+    // attached, until a retry succeeds.
     await this.#unstage(publication).catch((error: unknown) => this.#unstageLater(publication, error))
   }
 

@@ -148,7 +148,8 @@ export class ClaimedDevices {
       throw new Error('it is not reserved for this pod')
     const claim = { namespace, name, uid: metadata.uid }
     const drivers = [...new Set(status.allocation?.devices?.results?.map(({ driver }) => driver))]
-    // A pod whose driver never appears has nothing to release, and can be deleted.
+    // Look up the drivers before recording the claim. If a driver never registers, the pod then has nothing
+    // to release, and can be deleted.
     const registered = drivers.map((driver) => [driver, this.#driver(driver)] as const)
     const others = this.#uses.filter((use) => use.podUid !== podUid || use.claim.uid !== claim.uid)
     this.#save([...others, { podUid, claim, drivers }])

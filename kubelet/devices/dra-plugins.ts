@@ -95,7 +95,10 @@ export class DraPlugins {
     }
   }
 
-  /** Resolves when the driver ends the stream, with false if it lacks the service. */
+  /**
+   * Follows the driver's stream of device health until the driver ends it. Resolves with false if the driver
+   * does not implement the health service.
+   */
   async #watchHealth({ rpc, health: known }: Plugin): Promise<boolean> {
     const { platform, onHealthChange } = this.#options
     const { code } = await rpc.watch(watchDeviceHealth, ({ devices = [] }) => {
@@ -120,7 +123,10 @@ export class DraPlugins {
     return code !== grpcCodes.unimplemented
   }
 
-  /** Keeps the scheduler from allocating devices that nothing can prepare. */
+  /**
+   * Deletes a driver's ResourceSlices unless it registers again in time, so that the scheduler stops
+   * allocating devices that no driver can prepare.
+   */
   async #withdraw(name: string, signal: AbortSignal): Promise<void> {
     const { platform, client, nodeName } = this.#options
     await sleep(platform.clock, withdrawAfterMs, signal)

@@ -11,13 +11,16 @@ export const devicesAnnotation = 'simulation.skedia.dev/devices'
 const simulatedLabel = 'simulation.skedia.dev/simulated'
 const devicesMax = 128
 
-/** Stands for every driver, so that hand-written ResourceSlices work too. */
+/** Serves the claims of every driver name, so that hand-written ResourceSlices work too. */
 export const simulatedDriver: DeviceDriver = {
   prepare: () => Promise.resolve([]),
   unprepare: () => Promise.resolve(),
 }
 
-/** Leaves the node's other ResourceSlices alone. @throws Error if the annotation is malformed; ApiError */
+/**
+ * Publishes the annotation's devices as ResourceSlices, without touching the node's other slices. @throws
+ * Error if the annotation is malformed; ApiError
+ */
 export async function publishSimulatedDevices(
   client: ApiClient,
   node: Node,

@@ -119,8 +119,9 @@ export class EvictionManager {
       if (await isPressureResolved()) return
     }
     const workers = this.#running()
-    // Wait only for this manager's own evictions. A pod that is being deleted may have hours of grace left,
-    // so it remains a candidate.
+    // Evict no further pod while one that this manager evicted is still exiting. A pod that is being deleted
+    // for another reason may have hours of grace left, so it does not delay evictions and remains a
+    // candidate.
     const nowMs = platform.clock.monotonicMs()
     const evictionTimes = workers.map((worker) => this.#evictedAtMs.get(worker)).filter(isDefined)
     if (evictionTimes.some((atMs) => nowMs - atMs < cleanupTimeoutMs)) return

@@ -152,7 +152,10 @@ export async function createLinuxNodeHost(
   }
 }
 
-/** A driver that runs in a pod has its files where its hostPaths lead. */
+/**
+ * Resolves CDI device names. A driver that runs in a pod writes its files through hostPath volumes, so their
+ * paths are mapped to the node's own directories.
+ */
 function resolveGrant(files: Files, volumes: NodeHost['volumes'], grant: DeviceGrant): DeviceGrant {
   const locate = (path: string) => volumes.viewOf(path).source
   const resolved = resolveCdi(files, grant, ['/etc/cdi', locate('/var/run/cdi')])
@@ -163,7 +166,10 @@ function resolveGrant(files: Files, volumes: NodeHost['volumes'], grant: DeviceG
   return { ...resolved, mounts }
 }
 
-/** Pods get the MTU of the node's default route, or their first large datagram to each address is lost. */
+/**
+ * Returns the MTU of the node's default route. Pods must use it too, or their first large datagram to each
+ * address would be lost.
+ */
 async function uplinkMtu(processes: LinuxNodePlatform['processes']): Promise<number | undefined> {
   const ip = async (...args: readonly string[]) =>
     (await processes.run({ command: 'ip', args, timeoutMs: 60_000, allowFailure: true })).stdout

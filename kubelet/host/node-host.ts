@@ -24,7 +24,10 @@ export interface PodCheckpoints {
   list(): Promise<readonly string[]>
   load(): Promise<readonly Pod[]>
   save(pod: Pod): Promise<void>
-  /** Works on a full disk, where neither a checkpoint nor the store may be able to record the eviction. */
+  /**
+   * Records that the pod was evicted. This works on a full disk, where writing a checkpoint or the pod's
+   * status may fail.
+   */
   markEvicted(podUid: string): Promise<void>
   isEvicted(podUid: string): boolean
   remove(podUid: string): Promise<void>

@@ -76,7 +76,7 @@ async function loadLayout(...[platform, store, source, options]: Loading): Promi
   if (index.kind !== 'index') throw new ImageError('ErrImagePull', 'index.json is not an image index')
   const images: Image[] = []
   for (const entry of index.manifests) {
-    // Docker lists an image's attestations and signatures beside it.
+    // Skip attestations and signatures, which Docker lists beside the image.
     if (entry.annotations['io.containerd.manifest.subject'] !== undefined) continue
     const { manifest, digests } = imageManifest(platform, source, entry, options)
     const reference = parseReference(options.name ?? nameOf(entry))

@@ -128,14 +128,18 @@ export class CredentialProviders {
       fieldOf(response, 'kind') !== 'CredentialProviderResponse'
     )
       throw new Error(`it did not print a CredentialProviderResponse of ${apiVersion}`)
-    // Refuse the token as a shared credential, because the cache would hand it to other pods.
+    // The provider must not return the pod's token as a credential that is cached for all pods, because other
+    // pods would then receive that token.
     if (token && !attributes.isPerPod && stdout.includes(token))
       throw new Error('it returned the token itself, which needs the cacheType Token')
     return response
   }
 }
 
-/** Undefined if the provider is asked without a token, and `unfit` if it is not asked for this pod. */
+/**
+ * Returns the pod's ServiceAccount for the provider's token. Returns undefined if the provider is called
+ * without a token, and `unfit` if the pod lacks an account or annotation that the provider requires.
+ */
 async function accountFor(
   { token }: CredentialProvider,
   { client, pod, signal }: CredentialRequest,

@@ -130,7 +130,7 @@ function decode(base64: string): string {
   }
 }
 
-/** Go matches the names of a struct's fields in any case. */
+/** Converts the field names to lower case, because Go's JSON decoder ignores their case. */
 function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return Object.fromEntries(Object.entries(record(value)).map(([name, field]) => [name.toLowerCase(), field]))
 }

@@ -41,7 +41,7 @@ export async function withClaim(
       files.write(own, '.', { append: true })
       const rivals = claimants(platform, directory, hex).filter((pid) => pid !== processes.pid)
       if (rivals.length === 0) return await work()
-      // Of two simultaneous claims, the one with the lower pid stays.
+      // If two processes claim the layer at the same time, the one with the higher pid withdraws its claim.
       if (rivals.some((pid) => pid < processes.pid)) files.remove(own)
       await sleep(clock, pollMs, signal)
     }

@@ -41,7 +41,10 @@ export async function runImageGc(
   }
 }
 
-/** A pull or `skedia image load` cannot clean up if it is killed, or if the disk has become read-only. */
+/**
+ * Periodically deletes the temporary files of pulls and of `skedia image load`. These cannot clean up after
+ * themselves if they are killed, or if the disk has become read-only.
+ */
 export async function runLeftoverRemoval(
   { clock, log }: { readonly clock: Clock; readonly log: Log },
   { images }: Pick<NodeHost, 'images'>,
@@ -76,7 +79,10 @@ export class ImageCollector {
     this.#host = host
   }
 
-  /** An image survives the first round that sees it, because the pod that pulled it may not have started. */
+  /**
+   * Runs one round of garbage collection. An image is never deleted in the round that first sees it, because
+   * the pod that pulled it may not have started yet.
+   */
   async collect(): Promise<void> {
     const host = this.#host
     const images = await host.images.list()

@@ -115,11 +115,12 @@ export class ImageStore implements ImageService {
     name: string,
     options: { readonly credentials?: RegistryCredentials | undefined; readonly signal: AbortSignal },
   ): Promise<Image> {
-    // Pulls are shared only with the same credentials, because only the registry can tell whether others are
-    // valid too. Layers are downloaded once anyway.
+    // Concurrent pulls of an image are merged only if they have the same credentials, because only the
+    // registry can tell whether different credentials are valid. Each layer is still downloaded only once.
     const key = JSON.stringify([name, options.credentials?.username, options.credentials?.password])
     const running = this.#pulls.get(key)
-    // If the pod that started the shared pull is deleted, that pull is aborted, and this one starts anew.
+    // Join the pull in progress. If it is aborted because the pod that started it was deleted, start a new
+    // pull.
     if (running !== undefined)
       return running.image.catch((error: unknown) =>
         running.signal.aborted && !options.signal.aborted ? this.pull(name, options) : Promise.reject(error),
@@ -281,14 +282,18 @@ export class ImageStore implements ImageService {
       if (!hex || !name.startsWith(this.#prefix) || this.#layerTurns.has(`sha256:${hex}`)) continue
       const ageMs = clock.wallMs() - (this.#files.stat(path)?.modifiedMs ?? 0)
       if (Math.abs(ageMs) <= archiveKeptMs) continue
-      // Another pull may start on this path while it is being deleted.
+      // Rename the file before deleting it, because another pull may start to use its path during the
+      // deletion.
       const aside = this.temporaryPath()
       if (this.#files.exists(path)) this.#files.rename(path, aside)
       await this.#discard(aside)
     }
   }
 
-  /** Downloads and unpacks a layer, unless another pull, of any kubelet, has done so when its turn comes. */
+  /**
+   * Downloads and unpacks a layer. It first waits for other pulls of the same layer, in any kubelet, and does
+   * nothing if one of them has stored the layer.
+   */
   async #storeLayer(
     {
       digest,
@@ -299,7 +304,8 @@ export class ImageStore implements ImageService {
   ): Promise<void> {
     const layer = this.#layerPath(digest)
     const isStored = (): boolean => this.#isSynced(layer)
-    // A layer of an earlier release is trusted if the record that was written after it is intact.
+    // Earlier releases wrote no `synced/` file. Trust such a layer if an intact image record refers to it,
+    // because that record was written after the layer.
     if (isStored() || (await this.list()).some((image) => image.layers.includes(layer))) return
     const directory = `${this.#options.directory}/tmp`
     const hex = digest.slice('sha256:'.length)
@@ -382,7 +388,10 @@ export class ImageStore implements ImageService {
     return target
   }
 
-  /** Syncs an unpacked layer and moves it into place, unless another kubelet has, or a container uses it. */
+  /**
+   * Syncs an unpacked layer and moves it into place. It keeps the existing layer if another kubelet has
+   * already published it, or if a container has it mounted.
+   */
   async #publish(directory: string, target: string, diffId = ''): Promise<void> {
     // One syncfs(2) costs far less than an fsync for each file.
     await this.#options.processes.run({ command: 'sync', args: ['-f', directory], timeoutMs: syncTimeoutMs })
@@ -456,7 +465,7 @@ export class ImageStore implements ImageService {
 
   #image(id: string, all = this.#names()): Image | undefined {
     const path = this.#imagePath(id)
-    // A name that a power cut has damaged yields no id.
+    // If a power cut has damaged the file of an image name, `id` is not a valid digest.
     const stored = /^sha256:[0-9a-f]{64}$/.test(id) ? readState<StoredImage>(this.#files, path) : undefined
     if (stored === undefined) return undefined
     const layers = stored.layers.map((name) => `${this.#options.directory}/layers/${name}`)
@@ -483,7 +492,7 @@ export class ImageStore implements ImageService {
         const id = this.#files.readText(`${directory}/${file}`).trim()
         found.set(id, [...(found.get(id) ?? []), decodeURIComponent(file)])
       } catch (error) {
-        // Another process may have just removed it.
+        // Ignore the error if another process has just removed the file.
         if (this.#files.exists(`${directory}/${file}`)) throw error
       }
     }

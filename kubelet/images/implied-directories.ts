@@ -54,7 +54,10 @@ export async function corrections(
   return new Map([...wrong].sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** An implied directory is a copy of the one below. A new one takes the group of a setgid parent. */
+/**
+ * Returns the attributes that a directory should have. An implied directory keeps those of the same directory
+ * in the lower layers. If there is none, it inherits the group of a setgid parent.
+ */
 function intendedOf(files: Reader, layers: readonly UnpackedLayer[], name: string): Attributes | undefined {
   for (const [index, { directory, implied }] of [...layers.entries()].reverse()) {
     const { path, stat } = followed(files, directory, name)

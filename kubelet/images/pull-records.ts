@@ -24,7 +24,10 @@ export class PullRecords {
     this.#directory = directory
   }
 
-  /** Whether the image was pulled only with credentials. `find` looks up an image on the node. */
+  /**
+   * Whether the image has only ever been pulled with credentials, so that pods without them must not use it.
+   * `find` looks up an image on the node by name.
+   */
   async isPrivate(imageId: string, find: (name: string) => Promise<Image | undefined>): Promise<boolean> {
     const { files } = this.#platform
     const names = (files.exists(this.#directory) ? files.list(this.#directory) : [])

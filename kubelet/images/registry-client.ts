@@ -33,7 +33,7 @@ const systemCaBundles = [
   '/etc/ssl/cert.pem',
 ] as const
 
-/** It needs no `close`: idle connections time out, and do not keep the process alive. */
+/** The client needs no `close`, because its idle connections time out and do not keep the process alive. */
 export function createRegistryClient(options: RegistryClientOptions): RegistryClient {
   const { files, network, environment = {}, hostGateway, hostLoopback } = options
   const proxyOf = (url: URL): URL | undefined =>
@@ -52,7 +52,7 @@ export function createRegistryClient(options: RegistryClientOptions): RegistryCl
     const texts = [...new Set(paths.filter(exists))].map((path) => files.readText(path))
     const version = [options.certificateAuthority ?? '', ...texts].join('\n').trim()
     if (secure?.version !== version) {
-      // These files often repeat each other.
+      // Remove duplicates, because the CA files often contain the same certificates.
       const certificates = new Set(version.match(/-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g))
       const tls = certificates.size === 0 ? undefined : { certificateAuthority: [...certificates].join('\n') }
       secure = { version, client: network.httpClient({ ...settings, tls }) }

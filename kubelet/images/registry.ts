@@ -118,7 +118,8 @@ export function createRegistry(options: RegistryOptions): Registry {
           failures.push(failure)
           isRefusedByAll &&= isRefused
           if (error instanceof ImageError && error.reason !== 'ErrImagePull') throw error
-          // A mirror on the host's loopback is first looked for on the node's.
+          // A mirror on loopback is tried on the node first, and then on the host. A refusal of the first
+          // attempt is expected, and is not logged.
           const isProbe = onHost(endpoint, options.hostLoopback) !== endpoint && isRefused
           if (isMirror && !isProbe)
             options.log.warn('a registry mirror failed', {
@@ -190,7 +191,10 @@ export function endpointsOf(
   return [...new Set(all.map((url) => url.replace(/\/$/, '')))]
 }
 
-/** Moves a URL from the node's loopback to the host's, unless a certificate must match its name. */
+/**
+ * Rewrites a loopback URL to the host's loopback address. A verified HTTPS URL stays unchanged, because the
+ * certificate must match its host name.
+ */
 function onHost(text: string, hostLoopback: string | undefined, isUnverified = false): string {
   const url = new URL(text)
   const isLocal = isLoopback(url.hostname) || url.hostname === hostName
@@ -264,7 +268,8 @@ class Session {
         return localDigests.includes(response.headers['docker-content-digest'] ?? '')
       })
     } catch (error) {
-      // Some registries reject HEAD, and only the GET that follows has an error message in its body.
+      // Fall back to GET. Some registries reject HEAD, and only the response to a GET has a body with the
+      // error message.
       if (error instanceof ImageError) return false
       throw error
     }
@@ -297,7 +302,10 @@ class Session {
     })
   }
 
-  /** The store limits how many download at once. After a failure, no further download starts. */
+  /**
+   * Downloads the layers. The image store limits how many downloads run at once. After a failure, no further
+   * download starts.
+   */
   async #layers(wanted: readonly Descriptor[]): Promise<readonly LayerArchive[]> {
     const failures: unknown[] = []
     const store = (layer: Descriptor): Promise<void> =>
@@ -408,7 +416,10 @@ class Session {
     )
   }
 
-  /** The value of the Authorization header, or when to ask a busy token service again. */
+  /**
+   * Answers an authentication challenge. Returns the value of the Authorization header, or the Retry-After of
+   * a token service that is busy.
+   */
   async #authorize(
     challenge: string,
     credentials: RegistryCredentials | undefined,
@@ -507,7 +518,10 @@ function statusText(status: number, path: string, body: string): string {
   return `${path}: ${reason} (HTTP ${status}${message === undefined ? '' : `, ${message}`})`
 }
 
-/** Empty if it is too large or breaks off, so that the status is still reported. */
+/**
+ * Reads the body of an error response. Returns '' if the body is too large or truncated, so that the caller
+ * can still report the status.
+ */
 function readErrorPage({ body }: HttpClientResponse): Promise<string> {
   return readAllText(body, { sizeBytesMax: errorPageBytesMax }).catch(() => '')
 }

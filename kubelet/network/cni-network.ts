@@ -81,7 +81,10 @@ function isRefused(error: unknown): boolean {
   return error instanceof NetworkError && error.code === 'ECONNREFUSED'
 }
 
-/** Whether the nat table leads from both of its hooks to the chain that `portmap` has made for a sandbox. */
+/**
+ * Whether the nat table still has a sandbox's hostPort rules: the jumps from PREROUTING and OUTPUT to the
+ * chain of the `portmap` plugin, and the sandbox's entry in that chain.
+ */
 function hasHostPortRules(rules: string, sandboxId: string): boolean {
   const needed = [
     'PREROUTING .*-j CNI-HOSTPORT-DNAT',
@@ -98,7 +101,10 @@ class CniNetwork implements PodNetwork {
   #hasListed = false
   /** By id, the intact sandboxes that have hostPorts. */
   readonly #mapped = new Map<string, StoredSandbox>()
-  /** The running restore of hostPort rules. A teardown waits for it, or its rules could be written again. */
+  /**
+   * The restore of hostPort rules that is in progress. A teardown waits for it, because the restore could
+   * otherwise rewrite the rules of the removed sandbox.
+   */
   #restoring: Promise<unknown> = Promise.resolve()
 
   constructor(options: CniNetworkOptions) {
@@ -155,8 +161,9 @@ class CniNetwork implements PodNetwork {
     for (const name of files.list(this.#directory).filter((one) => isContainerId(idOf(one))))
       if (name.endsWith('.new')) files.remove(`${this.#directory}/${name}`)
       else if (this.#read(idOf(name)) === undefined) await this.tearDown(idOf(name))
-    // The plugin `host-local` reserves an address with a file of that name, whose lines are the sandbox's id
-    // and the interface. DEL does not find a file that a power cut has truncated.
+    // The `host-local` plugin reserves an address by creating a file with that name, which holds the
+    // sandbox's id and the interface name. CNI DEL cannot release a reservation whose file a power cut has
+    // truncated, so such files are removed here.
     const reservations = `${this.#options.rootDir}/ipam/${networkName}`
     for (const address of files.exists(reservations) ? files.list(reservations) : []) {
       if (!/^[\da-f]*[.:][\da-f.:]*$/.test(address)) continue

@@ -44,12 +44,15 @@ export class PolicyGate {
     this.#signal = signal
   }
 
-  /** Why the pod waits, once it has done so for some seconds. */
+  /** Why the pod is waiting for its NetworkPolicies. Set only after it has waited for a few seconds. */
   get obstacle(): string | undefined {
     return this.#obstacle
   }
 
-  /** Call this before each new sandbox. The cache catches up meanwhile, and so does not delay the pod. */
+  /**
+   * Starts to bring the cache of policies up to date. Call this before creating each sandbox, so that the two
+   * run concurrently and the update does not delay the pod.
+   */
   prepare(): void {
     const policies = this.#policies()
     this.#update = policies && this.#updateCache(policies)
@@ -80,7 +83,10 @@ export class PolicyGate {
     }
   }
 
-  /** Undefined if the pod has no gate. Before the first list only static pods start, which need no API. */
+  /**
+   * Returns undefined if the pod need not wait for policies. That includes pods on the host network, and the
+   * static pods that start before the first pod list and must not depend on the API.
+   */
   #policies(): NodePolicies | undefined {
     const { mayStart, networkPolicies } = this.#context
     return mayStart() && !this.#pod().spec.hostNetwork ? networkPolicies : undefined
@@ -110,7 +116,10 @@ export class PolicyGate {
     return `Waiting for the proxy of node ${config.nodeName} to enforce the pod's NetworkPolicies: ${cause}`
   }
 
-  /** Returns why the cache has not caught up, if it has not. A slow attempt goes on after the deadline. */
+  /**
+   * Waits for the cache of policies to catch up, and resolves with the error if that fails or times out.
+   * After a timeout, the update continues in the background.
+   */
   #awaitUpdate(policies: NodePolicies, parent: AbortSignal): Promise<unknown> {
     const update = (this.#update ??= this.#updateCache(policies))
     const clock = stretched(this.#context.platform.clock)
@@ -139,7 +148,9 @@ interface Question {
   readonly mustCatchUp: boolean
 }
 
-/** Returns why the pod must wait. */
+/**
+ * Asks the proxy whether it enforces the pod's policies. Returns the reason why the pod must wait, if any.
+ */
 async function askProxy(
   { platform: { clock, network } }: WorkerContext,
   { proxy, ip, wanted, mustCatchUp }: Question,
@@ -154,7 +165,7 @@ async function askProxy(
       signal,
     })
     const enforced = await readText(body)
-    // A proxy that programs no rules leaves the policies to another program.
+    // Status 501 means that the proxy programs no rules, and leaves the policies to another program.
     const isDone = status === 501 || (status === 200 && enforced === (wanted ?? enforced))
     return isDone ? undefined : 'it has not written their rules'
   }

@@ -98,7 +98,8 @@ export class NodeAgent {
   }
 
   /**
-   * Forces the next status write, even of an unchanged status. It fails, and the retry registers the Node.
+   * Forces the next status write, even if the status is unchanged. That write fails because the Node is gone,
+   * and the retry registers the Node again.
    */
   onNodeDeleted(): void {
     this.#reported = []
@@ -137,7 +138,7 @@ export class NodeAgent {
         backoff.reset()
       } catch (error) {
         if (signal.aborted) return
-        // A refusal needs a person's attention, unlike an outage or a conflict.
+        // Unlike an outage or a conflict, a refusal does not go away by itself, so the user must be told.
         const isRefused = error instanceof ApiError && [400, 401, 403, 413, 422].includes(error.code)
         const retryMs = backoff.nextMs()
         const isNews = isRefused && retryMs === backoffs.costly.maxMs && reported !== messageOf(error)
@@ -155,7 +156,8 @@ export class NodeAgent {
     const known = this.node ?? (await this.#register(observation, signal))
     const next = withNodeStatus(known, observation)
     const nowMs = platform.clock.monotonicMs()
-    // The server drops empty fields, so what it stored never equals what was sent.
+    // The apiserver drops empty fields, so the stored status never equals the one that was sent. Each is
+    // therefore compared with its own previous value.
     const isSame = deepEqual(this.#reported, [comparableStatus(next), comparableStatus(known)])
     if (this.#isRegistered && isSame && nowMs - this.#reportedAtMs < reportMs) return
     try {

@@ -22,14 +22,20 @@ export interface NodeFindings {
 
 const automaticTaints = /^node\.kubernetes\.io\/(not-ready|unreachable|network-unavailable|\w+-pressure)$/
 
-/** Why the scheduler avoids a Node, unless a user has asked for that. Pure. */
+/**
+ * Returns why the scheduler avoids the Node. It ignores causes that a user has chosen, such as a cordon.
+ * Pure.
+ */
 export function obstacleOf(node: Node | undefined): string | undefined {
   if (node === undefined) return 'it is not registered'
   const taint = node.spec.taints?.find(({ key }) => automaticTaints.test(key))
   return taint && `it has the taint ${taint.key}`
 }
 
-/** Why the node can start no pod on its disk. The probe is a no-op chown, which needs no free space. */
+/**
+ * Returns the error if the kubelet's disk refuses writes. The probe is a chown that changes nothing, and so
+ * needs no free space.
+ */
 export function diskFailureOf({ platform, config, isSimulated }: WorkerContext): string | undefined {
   try {
     if (!isSimulated) platform.files.chown(`${config.rootDir}/.`, -1, -1)
@@ -58,7 +64,8 @@ export function nodeProblems(
     'ephemeral-storage': `df -h ${quoted(rootDir)}`,
     inodes: `df -i ${quoted(rootDir)}`,
   }
-  // A restart makes the kubelet forget a past pressure. Its process is named after its directory.
+  // Suggest a restart, because a new kubelet does not remember past pressure. The kubelet's process has the
+  // name of its root directory.
   const process = rootDir.slice(rootDir.lastIndexOf('/') + 1)
   const restart = [
     { command: `skedia kill ${process}`, why: 'only to end the wait; its pods keep running' },

@@ -240,9 +240,9 @@ export class PodManager {
     const rejection = this.#rejectionOf(pod, this.#options.node())
     sometimes('kubelet: a pod is rejected at admission', rejection !== undefined)
     if (rejection === undefined) return true
-    // A rejection is final, so these two are checked again with current data. The scheduler may have seen
-    // newer labels or resources of the Node than this kubelet, and a pod that seems to hold a resource may be
-    // the checkpoint of one that was deleted.
+    // A rejection is final, so rejections for lack of resources or for node affinity are checked again with
+    // current data. The scheduler may have seen newer labels or resources of the Node than this kubelet has.
+    // And a pod that seems to hold a resource may only be the checkpoint of a deleted pod.
     const isCrowded = /^(OutOf|NodePorts)/.test(rejection.reason) && !isStaticPod(pod)
     if (isCrowded || rejection.reason === 'NodeAffinity') this.#admitByCurrentState(pod)
     else this.#reject(pod, rejection)
@@ -256,7 +256,7 @@ export class PodManager {
   /** The admission input, excluding the pod with this uid from the other pods. */
   #admissionInput(node: Node | undefined, uid: string | undefined): Omit<AdmissionInput, 'pod'> {
     const { context, allocatable } = this.#options
-    // The scheduler has already given away the share of a force-deleted pod.
+    // Leave out force-deleted pods, because the scheduler has already given their resources to other pods.
     const others = [...this.#entries.values()]
       .filter(({ worker, isGone }) => worker.pod.metadata.uid !== uid && !worker.isFinished && !isGone)
       .map(({ worker }) => ({ ...worker.pod, status: worker.status }))
@@ -323,7 +323,8 @@ export class PodManager {
 
   #remove(uid: string, worker?: PodWorker): void {
     const { context } = this.#options
-    // A pod can return with its uid, when the store is reset to a backup.
+    // Stop the cleanup if the pod reappears with the same uid, which happens when the store is reset to a
+    // backup.
     const isWanted = (): boolean => this.#entries.has(uid)
     context.cleanups.run(`pod ${uid}`, async (signal) => {
       await worker?.close()

@@ -48,7 +48,7 @@ export interface Failure {
   readonly waiting: Waiting
 }
 
-/** A container that the kubelet stops because its image or resources changed, as it was at that moment. */
+/** The last state of a container that the kubelet stops because its image or resources have changed. */
 export interface Replaced {
   readonly record: ContainerRecord
   readonly probeState: ProbeState | undefined
@@ -67,7 +67,10 @@ export interface ContainerWork {
   readonly exitedAtMs?: number | undefined
   /** The last pull, start or resize failure. Cleared on success. */
   readonly failure?: Failure | undefined
-  /** Set until the replacement has started, or failed to. It is started whatever the restartPolicy. */
+  /**
+   * Set until the replacement container has started or has failed to start. The replacement starts regardless
+   * of the restartPolicy.
+   */
   readonly replaced?: Replaced | undefined
 }
 
@@ -150,7 +153,10 @@ export function shouldRestart(
   return restartsAfter(container, kind === 'init' && policy === 'Always' ? 'OnFailure' : policy, exitCode)
 }
 
-/** Whether a container's exit asks for the whole pod to start over, which has not happened yet. */
+/**
+ * Whether a container's exit matches a `RestartAllContainers` rule, and the pod has not been restarted for
+ * that exit yet.
+ */
 export function mustRestartAll(pod: Pod, observed: PodObservation): boolean {
   return [...initContainersOf(pod), ...mainContainersOf(pod)].some((container) => {
     const record = container.restartPolicyRules && latestRecord(observed, container.name)
@@ -159,7 +165,10 @@ export function mustRestartAll(pod: Pod, observed: PodObservation): boolean {
   })
 }
 
-/** When a pod starts over, its records count as those of an earlier sandbox, although the sandbox stays. */
+/**
+ * Marks a record as preceding a restart of all containers. It then counts as the record of an earlier
+ * sandbox, although the pod keeps its sandbox.
+ */
 export function superseded(record: ContainerRecord): ContainerRecord {
   return { ...record, sandboxId: '' }
 }

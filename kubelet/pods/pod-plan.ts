@@ -200,8 +200,9 @@ class Planning {
   }
 
   /**
-   * Kubernetes starts all main containers before it sees that one has exited, so each of them takes part in a
-   * restart. True while one is being started for the first time.
+   * Starts the main containers that have never run, before a restart of all containers. Kubernetes starts
+   * every main container before it notices that one has exited, so all of them take part in the restart.
+   * Returns true while one is still being started.
    */
   #finishStarting(): boolean {
     const all = mainContainersOf(this.#pod)
@@ -233,8 +234,9 @@ class Planning {
   }
 
   /**
-   * Different images are pulled concurrently, but containers start in order, so a postStart hook delays the
-   * later ones. A container in backoff does not. True while any is being pulled or started.
+   * Starts the main containers. Different images are pulled concurrently, but containers start in order, so a
+   * postStart hook delays the later containers. A container in backoff delays no other. Returns true while
+   * any container is being pulled or started.
    */
   #runMainContainers(containers = mainContainersOf(this.#pod)): boolean {
     let isHeldBack = false

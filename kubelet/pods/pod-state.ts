@@ -19,7 +19,7 @@ type Lifecycle =
   | { readonly kind: 'finished'; readonly termination: Termination | undefined }
 
 type SandboxState =
-  /** `failure` is that of the last attempt to create it. */
+  /** `failure` is the failure of the last attempt to create the sandbox. */
   | { readonly kind: 'absent' | 'creating'; readonly failure?: Failure & { readonly isOfNetwork: boolean } }
   | { readonly kind: 'present' | 'removing'; readonly current: Sandbox }
 
@@ -29,7 +29,7 @@ export interface PodState {
 }
 
 type SandboxEvent =
-  /** The plan's actions of these names begin. */
+  /** The pod worker has begun the planned action of this name. */
   | { readonly kind: 'create-sandbox' | 'remove-sandbox' }
   | { readonly kind: 'created'; readonly sandbox: Sandbox }
   | { readonly kind: 'not-created'; readonly message: string; readonly isOfNetwork: boolean }
@@ -51,8 +51,8 @@ export function newPodState(adopted?: Sandbox): PodState {
 }
 
 /**
- * Returns `state` itself for a termination that would not end earlier than the present one.
- * @throws AssertionFailed if the event cannot happen in this state
+ * Returns the state after the event. A termination request is ignored unless it ends earlier than the
+ * termination in progress. @throws AssertionFailed if the event cannot happen in this state
  */
 export function step(state: PodState, event: PodStateEvent, nowMs: number): PodState {
   const { termination } = observe(state)

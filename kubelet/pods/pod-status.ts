@@ -97,8 +97,9 @@ export function podStatusOf(actual: PodStatusInput): PodStatus {
 }
 
 /**
- * Kubernetes' kubelet stops a changed container and starts the new one within one sync, so it never reports
- * the time between them. Only a readiness probe notices that the old container is gone.
+ * Hides the gap between a changed container and its replacement, by reporting the old container until the new
+ * one runs. Kubernetes' kubelet does both steps within one sync, so it never reports that gap. Only a
+ * readiness probe notices that the old container is gone.
  */
 function withoutReplacementGaps({ pod, observed }: PodStatusInput): PodObservation {
   if (observed.sandbox?.isReady !== true) return observed
@@ -143,7 +144,8 @@ function podIpsOf(
 export function phaseOf(input: PodStatusInput): Phase {
   const phase = observedPhase(input)
   const stored = input.pod.status?.phase
-  // A final phase in the API wins, because a checkpoint can predate the failure that ended the pod.
+  // If the API already has a terminal phase, keep that one. This kubelet may have started from a checkpoint
+  // that predates the failure which ended the pod.
   return isTerminal(phase) && (stored === 'Succeeded' || stored === 'Failed') ? stored : phase
 }
 
@@ -154,7 +156,8 @@ function observedPhase(input: PodStatusInput): Phase {
   if (!isAnythingAlive && (observed.termination?.failure !== undefined || pod.status?.reason === 'Evicted')) {
     return input.isFinished || observed.containers.length === 0 ? 'Failed' : currentPhase(input)
   }
-  // The scheduler and quotas give a finished pod's resources away, so its sidecars must have exited too.
+  // The phase becomes terminal only once the sidecars have exited too, because the scheduler and quotas then
+  // treat the pod's resources as free.
   const isOver = isPodDone(pod, observed) && !isAnythingAlive
   if (isOver) return haveAllSucceeded(input) ? 'Succeeded' : 'Failed'
   if (input.isFinished && observed.termination !== undefined)
@@ -250,7 +253,7 @@ function isTerminal(phase: Phase): boolean {
 
 function initializedOf({ pod, observed, phase }: WithPhase): PodCondition {
   if (phase === 'Succeeded') return { type: 'Initialized', status: 'True', reason: 'PodCompleted' }
-  // A finished pod has no sandbox.
+  // A finished pod has no sandbox, so use its latest records from any sandbox.
   const recordOf = isTerminal(phase) ? latestRecord : presentRecord
   const hasMain = mainContainersOf(pod).some((container) => recordOf(observed, container.name) !== undefined)
   const incomplete = initContainersOf(pod).filter((container) => {

@@ -84,7 +84,7 @@ export class PodWorker {
   readonly #handle: PodWorkerHandle
   /** By container name. */
   readonly #workers = new Map<string, ContainerWorker>()
-  /** The records from before the pod last started over. */
+  /** The ids of the records from before the last restart of all containers. */
   #superseded: ReadonlySet<string> = new Set()
   /** The pod-level resources that the cgroups have. */
   #podResources: ResourceRequirements | undefined
@@ -96,7 +96,7 @@ export class PodWorker {
   #timer: Timer | undefined
   /** `outdated`: something has changed since the last pass began, so another one follows. */
   #loop: 'idle' | 'running' | 'outdated' = 'idle'
-  /** Until the first report, the status is the API's. */
+  /** Until this worker has reported a status, `#status` follows the status in the API. */
   #hasReported = false
 
   constructor(options: PodWorkerOptions) {
@@ -133,7 +133,8 @@ export class PodWorker {
       volumes,
       notify: () => this.notify(),
       onFailure: (message) => {
-        // A terminating pod gets no event, because what it mounts is often deleted with it.
+        // Record no event for a terminating pod, because its ConfigMaps and Secrets are often deleted
+        // together with it.
         if (!this.#hasTermination)
           context.events.eventFor(referenceTo(this.#pod), 'Warning', 'FailedMount', message)
       },
@@ -260,7 +261,8 @@ export class PodWorker {
     this.#sync(containers)
     const nowMs = clock.monotonicMs()
     const plan = planPod({ pod: this.#pod, observed: this.#observe(containers), nowMs })
-    // Before the first list, the pod may be an old checkpoint. The list causes another pass.
+    // Start nothing before the first pod list, because the pod may come from an outdated checkpoint. The
+    // arrival of the list triggers another pass.
     const isCurrent = this.#context.mayStart() || isStaticPod(this.#pod)
     for (const action of plan.actions)
       if (isCurrent || !startActions.has(action.kind)) this.#begin(action, containers)
@@ -306,8 +308,8 @@ export class PodWorker {
     const startMs = parseTime(this.#status?.startTime ?? '')
     if (seconds === undefined || startMs === undefined || this.#hasTermination) return Infinity
     const deadlineMs = startMs + seconds * 1000
-    // The containers' records decide whether the pod has finished in time. The API may not show that yet, and
-    // after a restart the checkpoint does not.
+    // Use the containers' records to decide whether the pod finished before its deadline. The status in the
+    // API may not show the end yet, and after a kubelet restart the checkpoint does not show it either.
     const isInTime = containers.every(({ finishedAtMs = Infinity }) => finishedAtMs < deadlineMs)
     if (isInTime && isPodDone(this.#pod, this.#observe(containers))) return Infinity
     return deadlineMs - this.#context.platform.clock.wallMs()
@@ -430,13 +432,16 @@ export class PodWorker {
           : ['FailedCreatePodSandBox', 'Failed to create pod sandbox']
       if (!this.#tasks.isClosed)
         events.eventFor(referenceTo(this.#pod), 'Warning', reason, `${summary}: ${message}`)
-      // A sandbox that failed half-way may hold an address.
+      // Tear the sandbox down, because a setup that failed half-way may have reserved an IP address.
       if (hasVolumes) removeSandboxLater(this.#context, id)
       return { kind: 'not-created', message, isOfNetwork: error instanceof SandboxNetworkError }
     }
   }
 
-  /** CRI requires a runtime to refuse a group without a user. Earlier releases ran such pods. */
+  /**
+   * Checks for `runAsGroup` without `runAsUser`, which CRI requires a runtime to refuse. Earlier releases ran
+   * such pods, so a cluster that names no Kubernetes release only warns.
+   */
   #checkSandboxUser(): void {
     const { features, events, isSimulated } = this.#context
     const { runAsUser, runAsGroup } = this.#pod.spec.securityContext
@@ -459,7 +464,10 @@ export class PodWorker {
     return { kind: 'removed' }
   }
 
-  /** A failure does not keep the pod's status from being reported. */
+  /**
+   * Releases the volumes and devices of a finished pod. A failure to do so does not prevent the final status
+   * from being reported.
+   */
   async #finish(records: readonly ContainerRecord[]): Promise<void> {
     const { metrics, storage, claims, cleanups } = this.#context
     const { uid } = this.#pod.metadata
@@ -482,7 +490,8 @@ export class PodWorker {
     const { metrics, platform } = this.#context
     const known = this.#status
     this.#hasReported = true
-    // A terminal status cannot be derived without records, as after a restart if no container ever ran.
+    // Without container records, a terminal status cannot be computed again, so reuse the known one. This
+    // happens after a kubelet restart if no container of the pod ever ran.
     const final = [known, this.#pod.status].find((status) => isPodTerminal({ ...this.#pod, status }))
     if (final && observed.containers.length === 0) {
       this.#status = final

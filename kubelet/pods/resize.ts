@@ -93,7 +93,8 @@ export function resizeOf(
       !isSameAmount(has.limits?.[name], limits?.[name]) ||
       !isSameAmount(has.requests?.[name], requests?.[name]),
   )
-  // The pod's worker changes an inherited limit in place, so here it matters only for a restart.
+  // The pod worker applies a changed pod-level limit in place. An inherited limit therefore matters here only
+  // if its change requires a restart.
   const inherited = resizable.filter(
     (name) =>
       podLimits !== undefined &&

@@ -80,7 +80,8 @@ export class StatusManager {
             : undefined,
       })
     } else {
-      // At the same version the informer's copy is preferred, so that a pod is kept in memory once.
+      // If both copies have the same resourceVersion, keep the informer's, so that the pod is in memory only
+      // once.
       if (versionOf(pod) >= versionOf(entry.pod)) {
         // The node controller marks the pods of an unresponsive node as not ready. Only the kubelet can undo
         // that, so it writes the status again.
@@ -130,11 +131,13 @@ export class StatusManager {
       } catch (error) {
         if (signal.aborted) return
         if (isNotFound(error)) {
-          // Note the deletion, or every sync of the pod would write again until the watch shows it.
+          // Remember the deletion. Otherwise every sync of the pod would repeat the write until the watch
+          // reports the deletion.
           entry.isDeleted = true
           return
         }
-        // The Node authorizer also denies a pod that is gone, or that an apiserver's cache does not have yet.
+        // A denial is retried too. The Node authorizer also denies writes to a pod that is gone, or that the
+        // apiserver's cache does not have yet.
         const isDenied = error instanceof ApiError && (error.code === 403 || error.code === 422)
         this.#log[isDenied ? 'warn' : 'debug']('failed to update a pod status; retrying', {
           pod: entry.pod.metadata.name,
@@ -165,7 +168,8 @@ export class StatusManager {
         // After a kubelet restart, most statuses are already up to date.
         if (!deepEqual(next.status, entry.pod.status)) {
           const stored = await client.updateStatus(next, { signal })
-          // The watch was faster and shows a later write, which may have undone this one.
+          // The watch may already have delivered a later write, which may have undone this one. In that case,
+          // do not record the status as written.
           sometimes(
             'kubelet: the watch overtakes the response to a status',
             versionOf(stored) < versionOf(entry.pod),
@@ -245,8 +249,8 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
       const scheduled = isUnscheduled(condition) ? { type, status: 'True', lastTransitionTime } : condition
       return observedGeneration === undefined ? scheduled : { ...scheduled, observedGeneration }
     })
-  // After a restart, a pod's checkpoint can predate its start time, its address and the reason why it
-  // failed. The sandbox of a finished pod is gone by then.
+  // Keep the start time, the IPs and the failure reason from the API. After a kubelet restart, the checkpoint
+  // can predate them, and a finished pod no longer has a sandbox from which to read the IPs.
   const { phase, podIP, podIPs, reason, message } = pod.status ?? {}
   const addresses = isFinished && podIP !== undefined ? { podIP, podIPs } : {}
   const final = isPodTerminal(pod) ? { phase, ...addresses, ...(reason && { reason, message }) } : {}
@@ -268,8 +272,9 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
 }
 
 /**
- * An init container runs again in a new sandbox, and so does any container whose records were lost. The
- * apiserver refuses to show that for a container that restartPolicy does not restart.
+ * Keeps the stored status of each container that has terminated for good. An init container runs again in a
+ * new sandbox, and so does any container whose records were lost. But the apiserver rejects a status in which
+ * a container runs again against its restartPolicy.
  */
 function withFinalStatuses(pod: Pod, status: PodStatus): PodStatus {
   let result = status

@@ -51,7 +51,7 @@ async function attempt(target: ProbeTarget, probe: Probe): Promise<ProbeResult> 
   const timeoutMs = (probe.timeoutSeconds ?? 1) * 1000
   const { exec, httpGet, tcpSocket, grpc } = probe
   if (exec !== undefined) {
-    // Only the literal values of `env` apply.
+    // References in the command are expanded only from the literal values in `env`, and not from `valueFrom`.
     const values = new Map(container.env?.map(({ name, value = '' }) => [name, value]))
     const command = (target.isVerbatim ? exec.command : exec.command?.map(expander(values))) ?? []
     const { exitCode, output } = await runtime.exec(containerId, command, { timeoutMs, signal })

@@ -11,7 +11,10 @@ import type { Log } from '../../lib/platform/log.ts'
 export interface OpenLog {
   /** Returns no bytes at the end of the file. */
   read(position: number, lengthMax: number): Uint8Array
-  /** Whether the file will never grow, and another follows. A file shorter than `position` was truncated. */
+  /**
+   * Whether the reader should move on to the next file, because the current one will never grow again. A file
+   * that is shorter than `position` was truncated, which also counts as a rotation.
+   */
   hasNext(position: number): boolean
   /** Moves on to the next file. */
   next(): void
@@ -26,7 +29,10 @@ interface LogPlatform {
 /** An open file keeps its disk space. This is the default of Kubernetes' `containerLogMaxFiles`. */
 const openFilesMax = 5
 
-/** With `onChange`, the log is followed. Otherwise it ends with its present file. @throws FilesError */
+/**
+ * Opens a log. With `onChange`, the reader follows it across rotations. Otherwise the log ends with the file
+ * that is current now. @throws FilesError
+ */
 export function openLogFiles(platform: LogPlatform, path: string, onChange?: () => void): OpenLog {
   const log = new LogFiles(platform, path)
   try {
@@ -73,12 +79,14 @@ class LogFiles implements OpenLog {
   hasNext(position: number): boolean {
     this.#openNewFiles()
     const [current, ...later] = this.#files
-    // A CRI runtime keeps writing to the old file until it has reopened the log.
+    // Move on only once a later file has content, because a CRI runtime keeps writing to the old file until
+    // it has reopened the log.
     return later.some((file) => file.sizeBytes() > 0) || (current?.sizeBytes() ?? 0) < position
   }
 
   next(): void {
-    // The log of a host process is truncated in place, so it is its own successor.
+    // If there is no later file, the log was truncated in place, as that of a host process is. Keep the file
+    // open, to read it from the start.
     if (this.#files.length > 1) this.#files.shift()?.close()
     const fields = { path: this.#path, skippedFiles: this.#skippedFiles }
     if (this.#skippedFiles > 0) this.#platform.log.warn('a slow client has missed a part of a log', fields)
@@ -95,7 +103,7 @@ class LogFiles implements OpenLog {
     if (this.#watch === undefined) return
     const newest = this.#platform.files.stat(this.#path)
     if (newest === undefined || newest.inode === this.#files.at(-1)?.inode) return
-    // The log may have been rotated twice since the last look.
+    // Open the rotated file too, because the log may have been rotated twice since the last check.
     for (const path of [`${this.#path}.1`, this.#path]) this.#append(this.#openIfPresent(path))
   }
 

@@ -316,7 +316,9 @@ interface ContainerRuntime {
   closePidNamespace(podUid: string): Promise<void>
   /** Deletes the pod's cgroup and log directory. Idempotent. */
   releasePod(podUid: string): Promise<void>
-  /** The pods that have logs on the node, which can outlast their records in a power cut. */
+  /**
+   * The uids of the pods that have logs on the node. After a power cut, a pod can have logs but no records.
+   */
   listPods?(): readonly string[]
   /**
    * Runs a command in a container and waits for it. The command is killed on timeout or abort.

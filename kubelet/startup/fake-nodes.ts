@@ -56,7 +56,8 @@ export async function startFakeNodes(
     const at = shared ? Math.floor(index / nodesPerConnection) : index
     const connection = (connections[at] ??= pacingWatches(platform.network.httpClient(options), nextTurn))
     const http = shared ? impersonating(connection, nameOf(index)) : connection
-    // Probes can be rare, because the Lease renewal every 10 s already shows whether the apiserver is alive.
+    // The client can probe the apiserver rarely, because the Lease renewal every 10 s already shows whether
+    // the apiserver is alive.
     const tuning = { http, inFlightMax: 1, sharedInFlight, probeAfterMs: 15_000, isEager: false }
     return { client: clientOf(platformOf(platform, index), access, 'skedia-kubelet', tuning), serverTls }
   }
@@ -84,8 +85,9 @@ function nameOf(index: number): string {
 }
 
 /**
- * With one random stream, all nodes would pick the same apiserver and retry in step. Their heartbeats do go
- * out together once a second, so that the store commits them in a few batches.
+ * Gives a node its own random stream, because with a shared one all nodes would pick the same apiserver and
+ * retry at the same time. Their timers are coalesced to whole seconds, so that the store commits the
+ * heartbeats in a few batches.
  */
 function platformOf(platform: Platform, index: number): Platform {
   return {

@@ -6,7 +6,10 @@ import type { Files } from '../../lib/platform/files.ts'
 
 export type CertificateUse = 'client' | 'server'
 
-/** Ignores a certificate that is not a node's, such as `n1` or `n1-server`. */
+/**
+ * Counts a failed renewal of a node's certificate, whose name is such as `n1` or `n1-server`. Other
+ * certificates are ignored.
+ */
 export function countRenewalError(files: Files, nodesDir: string, certificate: string): void {
   const node = certificate.replace(/-server$/, '')
   const rootDir = `${nodesDir}/${node}`

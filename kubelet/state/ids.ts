@@ -8,7 +8,10 @@ export function isPodUid(text: string): boolean {
   return /^([\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{32})$/.test(text)
 }
 
-/** A SHA-256 digest. That of a sandbox, or of an early release's container, is shortened to 40 digits. */
+/**
+ * Whether the text is a SHA-256 digest in hex. The ids of sandboxes, and of containers from early releases,
+ * are shortened to 40 digits.
+ */
 export function isContainerId(text: string): boolean {
   return /^([\da-f]{40}|[\da-f]{64})$/.test(text)
 }

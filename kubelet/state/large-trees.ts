@@ -5,7 +5,10 @@ import type { Processes } from '../../lib/platform/processes.ts'
 import { treePath } from '../../lib/platform/host/tree-path.ts'
 
 const removeTimeoutMs = 3_600_000
-/** Freeing a larger file, or listing a directory whose entries take more space, takes many milliseconds. */
+/**
+ * The size up to which a file or directory is deleted synchronously. Freeing a larger file, or listing a
+ * larger directory, takes many milliseconds.
+ */
 const smallBytesMax = 1024 * 1024
 
 /** A missing path is ignored. @throws Error, before deleting anything, if it contains a mount point */

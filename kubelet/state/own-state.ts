@@ -19,7 +19,10 @@ export interface OwnState {
   readonly bootId: string
 }
 
-/** The groups are the directory, and the first name below it. */
+/**
+ * Matches a path in a per-node directory. The first group is that directory, and the second is the first path
+ * component below it.
+ */
 const statePath = /^(\/var\/(?:log|lib|cache|run)|\/run)(?:$|(\/[^/]+))/
 
 /** `nodeId` is unique on the host. The boot id changes when the host reboots or the node loses power. */
@@ -39,8 +42,9 @@ export function ownFacts(
 }
 
 /**
- * Where a hostPath is. An entry that the host has, such as /run/docker.sock or /var/log/journal, remains the
- * host's with everything below it. So does a missing path, unless the caller `creates` it.
+ * Maps a hostPath to the node's own directory. An entry that the host already has, such as /run/docker.sock
+ * or /var/log/journal, is not mapped, and neither is anything below it. A path that does not exist is mapped
+ * only if the caller `creates` it.
  */
 export function resolveHostPath(
   files: Files,
@@ -54,7 +58,8 @@ export function resolveHostPath(
   const own = isRun ? runDirectory(files, `${rootDir}/host/run`, bootId) : `${rootDir}/host${directory}`
   const ownPath = own + cleanPath(path).slice(directory.length)
   if (entry !== undefined) {
-    // The marker says that the entry is the host's, or its mount point would pass as the node's own.
+    // The marker records that the entry belongs to the host. Without it, the mount point that is created for
+    // the entry would later be mistaken for the node's own entry.
     const marker = `${rootDir}/host/shared${isRun ? '/run' : directory}${entry}`
     const hasOwn = files.exists(own + entry)
     if (files.exists(marker) || (!hasOwn && files.exists(directory + entry))) {
@@ -68,7 +73,10 @@ export function resolveHostPath(
   return ownPath
 }
 
-/** A pod may mount /var/log/journal inside a read-only /var/log, where the runtime can create nothing. */
+/**
+ * Creates a mount point in advance. A pod may mount /var/log/journal inside a read-only /var/log, where the
+ * runtime cannot create one.
+ */
 function addMountPoint(files: Files, source: string, target: string): void {
   if (!files.exists(source) || files.exists(target)) return
   if (files.exists(`${source}/.`)) return files.makeDirectory(target)

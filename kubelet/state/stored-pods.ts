@@ -74,7 +74,8 @@ export async function signalPods(
   const containers = pods.flatMap((pod) => pod.containers)
   if (containers.length === 0) return
   for (const { directory } of containers) markFrozen(host, directory, signal === 'SIGSTOP')
-  // Parents stop first and continue last, so that no shell takes its child for a suspended job.
+  // Parents are stopped first and continued last, so that a shell never sees its child stopped and treats it
+  // as a suspended job.
   if (signal === 'SIGCONT') {
     for (const pid of processesOf(host, containers).toReversed()) processes.kill(pid, signal)
     return
@@ -142,7 +143,8 @@ function markFrozen({ files }: Host, directory: string, isMarked: boolean): void
   try {
     if (files.exists(marker)) files.remove(marker)
   } catch (error) {
-    // A fault must end even on a read-only disk. The marker has no effect on a container that runs.
+    // Ignore the error, because a fault must end even on a read-only disk. A leftover marker has no effect on
+    // a running container.
     if (!(error instanceof FilesError)) throw error
   }
 }

@@ -60,7 +60,10 @@ export class KubeletMetrics {
     )
   }
 
-  /** A container that restarts may show its termination only as its last state. */
+  /**
+   * Counts the containers that terminated between two statuses. A container that has restarted may show its
+   * termination only in `lastState`.
+   */
   countTerminations(before: PodStatus | undefined, after: PodStatus): void {
     for (const [type, field] of containerTypes) {
       const endsIn = (status: PodStatus | undefined) =>

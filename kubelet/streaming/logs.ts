@@ -131,7 +131,7 @@ export class LogSource implements ByteSource {
   }
 
   #take(): { readonly chunk: Uint8Array; readonly hasRead: boolean } {
-    // Before reading, so that no output from just before a rotation is missed.
+    // Check for a next file before reading, so that no output from just before a rotation is missed.
     const hasNext = this.#log.hasNext(this.#position)
     const bytes = this.#log.read(this.#position, readBytesMax)
     const { records, lengthBytes } = splitRecords(bytes)

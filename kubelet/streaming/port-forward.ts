@@ -20,7 +20,7 @@ const dialTimeoutMs = 10_000
 const streamsMax = 1000
 /** SPDY has no flow control here. If one connection's backlog exceeds this, all connections wait. */
 const backlogBytesMax = 4 * 1024 * 1024
-/** A connection with such a backlog is dropped if its server reads nothing for this long. */
+/** A connection whose backlog exceeds `backlogBytesMax` is dropped if the pod reads nothing for this long. */
 const stallMs = 15_000
 
 export interface PortForwardOptions {

@@ -4,7 +4,7 @@ import type { ExecSession, OciRuntime } from '../runtime/oci-runtime.ts'
 import type { CommandStreams, WantedStreams } from './command-streams.ts'
 import type { LogSource } from './logs.ts'
 
-/** A command that prints this much after its client has gone is taken to be endless. */
+/** If a command prints this much after its client has disconnected, it is assumed to run forever. */
 const discardedBytesMax = 64 * 1024 * 1024
 
 /**

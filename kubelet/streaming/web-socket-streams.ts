@@ -54,7 +54,10 @@ export class WebSocketStreams implements CommandStreams {
     this.#subprotocol = subprotocol
   }
 
-  /** An empty message per output tells the client that it is open. @throws NetworkError */
+  /**
+   * Sends an empty message on each output channel, which tells the client that the channel is open. @throws
+   * NetworkError
+   */
   static async open(socket: WebSocket, protocol: string, wanted: WantedStreams): Promise<WebSocketStreams> {
     const subprotocol = subprotocols.find((one) => one.name === protocol)
     if (subprotocol === undefined) throw new Error(`unknown remote command protocol ${protocol}`)

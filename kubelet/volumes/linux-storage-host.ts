@@ -37,10 +37,16 @@ export class LinuxStorageHost implements StorageHost {
   readonly #volumesDir: string
   readonly #pods: string
   readonly #rootDir: string
-  /** Has a file for each volume that an earlier release made, until `locateVolume` has accepted it. */
+  /**
+   * A directory with one file for each volume that an earlier release created. `locateVolume` removes the
+   * file once it has checked the volume.
+   */
   readonly #unchecked: string
   readonly #createsDisks: boolean
-  /** Two pods can start on the same blank device or unmounted disk. */
+  /**
+   * Serializes formatting and mounting, because two pods can start at once on the same blank device or
+   * unmounted disk.
+   */
   readonly #deviceTurns = new Semaphore(1)
 
   constructor(options: LinuxStorageOptions) {
@@ -97,7 +103,8 @@ export class LinuxStorageHost implements StorageHost {
         `${path} does not exist${hasOtherCopy ? `; copy it from ${originalPath}, where it was created` : ''}`,
       )
     if (this.#files.stat(path)?.type === 'file') return this.#mountDisk(this.#diskOf(name, root))
-    // Releases before 0.6.0 kept using the old place after a move, so the copy here may be out of date.
+    // After a cluster's directory was moved, releases before 0.6.0 kept using the volume at its old path. The
+    // copy in the new directory may therefore be out of date.
     const flag = `${root}/unchecked-volumes/${name}`
     if (!this.#files.exists(flag)) return path
     if (hasOtherCopy && (await this.#run('find', [originalPath, '-newercc', path, '-print', '-quit'])).stdout)
@@ -127,7 +134,8 @@ export class LinuxStorageHost implements StorageHost {
     if (this.#files.exists(target) && isMountPoint(this.#files, target)) return target
     if (!formattable.has(fsType)) throw new Error(`fsType must be one of ${[...formattable].join(', ')}`)
     await this.#deviceTurns.run(async () => {
-      // Any signature, such as a partition table, means that the device holds data. So might a read error.
+      // Format the device only if blkid finds no signature, such as a partition table, and reports no error.
+      // After a read error, the device might still hold data.
       const probe = await this.#run('blkid', ['--probe', path], true)
       if (probe.code === blkidNothingFound && probe.stderr === '')
         await this.#run(`mkfs.${fsType}`, ['-q', path])

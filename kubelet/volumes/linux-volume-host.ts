@@ -61,7 +61,8 @@ export class LinuxVolumeHost implements VolumeHost {
     const path = this.#volume(options.podUid, options.volume)
     const { medium, fsGroup } = options
     if (this.#files.exists(path) && (medium === 'disk' || isMountPoint(this.#files, path))) return path
-    // Rename it into place, or a crash before the chmod would leave a volume that the pod cannot write to.
+    // Prepare the directory under a temporary name. Otherwise a crash before the chmod would leave a volume
+    // that the pod cannot write to.
     if (medium === 'disk') {
       const unfinished = this.#volume(options.podUid, `.${options.volume}.new`)
       this.#files.makeDirectory(unfinished)
@@ -102,7 +103,8 @@ export class LinuxVolumeHost implements VolumeHost {
     }
     for (const name of this.#files.list(directory)) {
       const path = `${directory}/${name}`
-      // Other names are the mount points of volumes that a container mounts inside this one.
+      // Delete only the versions and symlinks that this class has created. Any other entry is the mount point
+      // of a volume that a container mounts inside this one.
       const isOwn = name.startsWith('..') || this.#files.stat(path)?.type === 'symlink'
       if (isOwn && !visible.has(name) && name !== '..data' && name !== next)
         this.#files.removeTree(directory, name)
@@ -113,10 +115,11 @@ export class LinuxVolumeHost implements VolumeHost {
   /** Writes the files to a new directory, points `..data` at it, and returns its name. */
   #writeVersion(options: Parameters<VolumeHost['writeFiles']>[0], current: string | undefined): string {
     const directory = this.#volume(options.podUid, options.volume)
-    // Programs that watch a volume skip the names of this form.
+    // The name begins with `..` and a timestamp, because programs that watch a volume ignore names of that
+    // form.
     const time = formatTime(this.#clock.wallMs()).slice(0, -1).replace(/\D/g, '_')
     const next = `..${time}.${(Number(current?.split('.').at(-1)) || 0) + 1}`
-    // The volume's mode lets anybody write, so its parent keeps the host's users out.
+    // The volume is world-writable, so restrict its parent directory to keep the host's users out.
     this.#files.chmod(this.#volume(options.podUid, ''), 0o750)
     this.#setDirectoryMode(directory, options.isSecret ? 0o1777 : 0o777, options.fsGroup)
     this.#files.removeTree(directory, next)
@@ -227,7 +230,8 @@ export class LinuxVolumeHost implements VolumeHost {
     const path = this.#volume(podUid, volume)
     if (this.#files.exists(path) && isMountPoint(this.#files, path)) return path
     if (layers.length === 0) throw new Error('image volumes need the built-in runtime, not a CRI runtime')
-    // This directory keeps the image from being collected. It is also the second layer that overlayfs needs.
+    // The marker directory protects the image from garbage collection. It also serves as the second lower
+    // layer that a read-only overlayfs needs.
     const marker = `${this.#root}/${podUid}/images/${volume}/${id.replace(':', '=')}`
     for (const directory of [path, marker]) this.#files.makeDirectory(directory)
     const platform = { files: this.#files, processes: this.#processes }
@@ -273,7 +277,10 @@ export class LinuxVolumeHost implements VolumeHost {
         await removeLargeTree(platform, this.#root, name)
   }
 
-  /** After a reset of the store, the pod can return and mount volumes while its old ones are deleted. */
+  /**
+   * Renames a pod's directory before it is deleted. After a reset of the store, the same pod can reappear and
+   * mount volumes while its old ones are still being deleted.
+   */
   #moveAside(directory: string): void {
     let count = 0
     while (this.#files.exists(`${directory}.deleted-${count}`)) count += 1
@@ -281,8 +288,8 @@ export class LinuxVolumeHost implements VolumeHost {
       this.#files.rename(directory, `${directory}.deleted-${count}`)
     } catch (error) {
       if (!(error instanceof FilesError && ['ENOSPC', 'EDQUOT', 'EXDEV'].includes(error.code))) throw error
-      // A full disk or overlayfs can refuse the rename. A synchronous deletion also keeps the pod from
-      // returning meanwhile.
+      // A full disk or overlayfs can refuse the rename. Delete the directory synchronously instead, so that
+      // the pod cannot reappear in the meantime.
       this.#files.removeTree(directory)
     }
   }

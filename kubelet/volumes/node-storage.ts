@@ -216,7 +216,8 @@ export class NodeStorage {
     const device = spec.volumeMode === 'Block' ? 'BlockDevice' : undefined
     if ((spec.hostPath ?? spec.local) !== undefined && (spec.mountOptions ?? []).length > 0)
       throw new VolumeError(`volume "${metadata.name}": Mount options are not supported for this volume type`)
-    // A provisioner's pod may have created the directory among the node's own.
+    // Resolve the path like a hostPath volume, because a provisioner's pod may have created it in one of the
+    // node's own directories.
     if (spec.hostPath !== undefined) {
       const { source } = volumes.viewOf(spec.hostPath.path)
       await volumes.checkHostPath(source, device ?? spec.hostPath.type ?? '')

@@ -33,7 +33,10 @@ interface Token {
 
 /** Kubernetes renews every token at least once a day. */
 const tokenAgeMaxMs = 86_400_000
-/** A clock that is set back by less leaves a token valid, because the apiserver allows for skew. */
+/**
+ * A token stays valid if the wall clock is set back by less than this, because the apiserver allows for clock
+ * skew.
+ */
 const clockSkewMs = 5000
 
 /** The ConfigMaps and Secrets that a pod refers to. */
@@ -327,7 +330,10 @@ export class PodVolumes {
     }
   }
 
-  /** A token from the future, after the clock was set back, is not valid yet. */
+  /**
+   * The time until the token must be renewed. A token that seems to be issued in the future, because the
+   * clock was set back, is not valid and is due at once.
+   */
   #leftMs({ issuedAtMs, renewAtMs }: Token): number {
     const nowMs = this.#clock.wallMs()
     return nowMs < issuedAtMs - clockSkewMs ? 0 : renewAtMs - nowMs

@@ -52,7 +52,7 @@ export async function unmountVolumeDisks(host: LoopDiskHost, rootDir: string): P
   for (const name of namesIn(files, `${rootDir}/disks`)) await volumeDisk(host, rootDir, name).unmount()
 }
 
-/** See `StorageHost.remember`. */
+/** Returns the host paths of the volumes that `StorageHost.remember` has recorded in `directory`. */
 function claimPathsOf(files: Files, directory: string): readonly string[] {
   return namesIn(files, directory)
     .map((name) => `${directory}/${name}`)

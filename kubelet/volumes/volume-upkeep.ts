@@ -69,7 +69,8 @@ export class VolumeUpkeep {
   sync(): number | undefined {
     const { context, volumes, tasks, onFailure, notify } = this.#options
     if (this.#inFlight !== undefined || volumes.isEmpty || tasks.isClosed) return undefined
-    // After a failure a token stays overdue, so only the backoff counts.
+    // After a failed refresh the token stays overdue. Ignore its renewal time then, so that the retry waits
+    // for the backoff.
     const renewInMs = this.#failures > 0 ? Number.POSITIVE_INFINITY : volumes.renewInMs
     const dueInMs = this.#dueAtMs - context.platform.clock.monotonicMs()
     this.#timer?.cancel()

@@ -98,7 +98,7 @@ async function adaptToUserNamespace(
   const { id, namespaces } = container.spec
   if (namespaces.user === undefined)
     return { ...container, spec: adaptForRootless(platform.files, container.spec) }
-  // The launcher mounts the root again, with the pod's IDs.
+  // Unmount the root file system, because the launcher mounts it again with the pod's ID mapping.
   await platform.processes.run({ command: 'umount', args: [container.rootfs], timeoutMs: mountTimeoutMs })
   return writeLauncher(platform, container, {
     directory,

@@ -97,7 +97,10 @@ export class ContainerLogs {
     this.#files.symlink(target, `${this.#published}/containers/${name}`)
   }
 
-  /** Creates the links again. They may have been lost, or lead to where the node's directory was before. */
+  /**
+   * Recreates the symlinks of a container's log. They may have been lost, or may point to the previous
+   * location of the node's directory.
+   */
   reopen(container: LoggedContainer): void {
     try {
       this.open(container)
@@ -173,7 +176,10 @@ function podName(owner: LoggedPod): string {
   return `${owner.podNamespace}_${owner.podName}_${owner.podUid}`
 }
 
-/** Undefined unless the path ends in a name that `podName` could have returned. */
+/**
+ * Extracts the uid from the path of a pod's log directory. Returns undefined if the last component does not
+ * have the form that `podName` gives.
+ */
 function podUidIn(path: string): string | undefined {
   return /(?:^|\/)[a-z\d-]+_[a-z\d.-]+_([^_/]+)$/.exec(path)?.[1]
 }

@@ -73,7 +73,7 @@ export class ContainerTracker {
       if (isContainerId(id) && !this.#containers.has(id)) files.remove(`${exits}/${name}`)
     }
     this.#watch = files.watch(exits, () => {
-      // The watch also fires when the node's directory is deleted.
+      // The directory may be missing, because the watch also fires when the node's directory is deleted.
       for (const id of files.exists(exits) ? files.list(exits) : []) this.#refreshInBackground(id)
     })
     this.#scheduleRelist()
@@ -162,11 +162,13 @@ export class ContainerTracker {
     const stored = this.find(id)
     if (inFlight !== undefined || stored === undefined || stored.end !== undefined) return inFlight
     const { process, startedAtMs } = stored
-    // Skip a container that has yet to start. If a started one has no pid, a power cut has ended it.
+    // Skip a container that has not started yet. A container with a start time but no pid was ended by a
+    // power cut.
     if (process === undefined && startedAtMs === undefined) return
     if (process !== undefined && !files.exists(this.exitFile(id))) {
       if (processes.find(process.pid)?.startTicks === process.pidStartTicks) return
-      // The shim has yet to report the exit. The shim of an earlier version of Skedia can miss SIGCHLD.
+      // The shim has not reported the exit yet. Send it SIGCHLD, because the shim of an earlier release can
+      // miss that signal.
       if (isShimAlive(processes, process)) return signalShim(processes, process, 'SIGCHLD')
     }
     await this.#processExit(stored)
@@ -213,7 +215,7 @@ export class ContainerTracker {
     })
   }
 
-  /** For a shim of release 0.5.0 or earlier. */
+  /** Rotates the log of a container whose shim, from release 0.5.0 or earlier, does not rotate it. */
   #rotate({ id, logPath }: StoredContainer['record'], process: StoredProcess): void {
     try {
       if (this.#logs.rotate(logPath)) signalShim(this.#options.processes, process, 'SIGHUP')

@@ -125,7 +125,10 @@ function exitOf(child: ChildProcess): Promise<number> {
   })
 }
 
-/** Does not wait, because a command may ignore the signal. */
+/**
+ * Signals the command and releases its streams. It does not wait for an exit, because the command may ignore
+ * the signal.
+ */
 function abandon(child: ChildProcess, signal: NodeJS.Signals): void {
   if (child.exitCode === null && child.signalCode === null) child.kill(signal)
   for (const stream of child.stdio) stream?.destroy()

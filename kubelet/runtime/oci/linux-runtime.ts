@@ -64,7 +64,7 @@ class LinuxRuntime implements OciRuntime {
   readonly #canMapUsers: boolean
   readonly #systemCalls: readonly number[]
   #execCount = 0
-  /** The runtime's last answers. Each check of the node's status asks only for the version again. */
+  /** The runtime's last reported version and features. A node status check queries only the version again. */
   #known = { version: '', features: '' }
 
   constructor(options: LinuxRuntimeOptions) {
@@ -236,7 +236,7 @@ class LinuxRuntime implements OciRuntime {
     this.#execCount += 1
     const { files, processes, architecture } = this.#options
     const file = this.#fileOf(id, `exec-${processes.pid}-${this.#execCount}`)
-    // The message is the one that runc gives for a container in the cgroup freezer.
+    // Refuse an exec in a paused container, with the message that runc gives for a frozen cgroup.
     if (file.container.process && isFrozen(this.#options, file.bundle, file.container.process.pid))
       throw new RuntimeError('E_RUNTIME_EXEC', 'cannot exec in a paused container')
     const processFile = writeProcessFile(files, file, process)
@@ -321,7 +321,10 @@ class LinuxRuntime implements OciRuntime {
     await this.#containers.close()
   }
 
-  /** Returns the path. This is not done at startup, because the kubelet must start on a full disk. */
+  /**
+   * Writes `shim.pl` if it is missing or outdated, and returns its path. This is not done at startup, because
+   * the kubelet must be able to start on a full disk.
+   */
   #installShim(): string {
     const { files, rootDir } = this.#options
     const path = `${rootDir}/shim.pl`

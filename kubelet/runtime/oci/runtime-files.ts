@@ -20,8 +20,8 @@ export function writeRuntimeFile(
   value: object,
 ): string {
   const { record, process } = container
-  // The runtime's state is on a tmpfs, so hooks and shells still work when the disk is full. A rootless node
-  // has its own /run, which the host reaches through the shim.
+  // Prefer the runtime's state directory, which is on a tmpfs, so that hooks and exec still work when the
+  // disk is full. A rootless node has its own /run, which the host reaches through the shim's /proc entry.
   const state = `${record.runtime?.root ?? '/run/runc'}/${record.id}`
   const directory = [state, `/proc/${process?.shimPid}/root${state}`].find((one) => files.exists(one))
   const path = `${directory ?? bundle}/${name}.json`

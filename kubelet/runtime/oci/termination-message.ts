@@ -8,7 +8,10 @@ import { formatRecord, splitRecords } from '../../streaming/logs.ts'
 const fileBytesMax = 4096
 const logBytesMax = 2048
 const logLinesMax = 80
-/** How much of the log's end is read. That holds the last lines whole, although a record has up to 16 KiB. */
+/**
+ * How much is read from the end of the log. It is enough for the last lines to be complete, although one log
+ * record can have 16 KiB.
+ */
 const searchedBytesMax = 64 * 1024
 
 export function readTerminationMessage(
