@@ -72,6 +72,26 @@ void t.test(
   },
 )
 
+void t.test('the endpoints of an annotated Service lag, and those of other Services do not', async (t) => {
+  const { world, kernel, proxy } = await setup(1n)
+  await world.until(() => proxy.health().isHealthy, 'the first sync')
+  const slow = serviceOf({ name: 'slow' })
+  const annotations = { 'skedia.dev/endpoint-lag': '2s' }
+  world.api.set(services, { ...slow, metadata: { ...slow.metadata, annotations } })
+  world.api.set(services, serviceOf({ name: 'fast', clusterIP: '10.96.0.11' }))
+  const has = (text: string) => kernel.nftScripts.join().includes(text)
+  await world.until(() => has('10.96.0.11'), 'the Services')
+  world.api.set(endpointSlices, sliceOf('slow', [{ ip: '10.244.1.5' }]))
+  world.api.set(endpointSlices, sliceOf('fast', [{ ip: '10.244.1.6' }]))
+  await world.until(() => has('10.244.1.6'), 'the fast endpoint', 500)
+  await world.run(1000)
+  world.api.set(endpointSlices, sliceOf('slow', [{ ip: '10.244.1.7' }]))
+  t.notOk(has('10.244.1.5'))
+  await world.until(() => has('10.244.1.5'), 'the first change', 1200)
+  t.notOk(has('10.244.1.7'), 'each change has its own delay')
+  await world.until(() => has('10.244.1.7'), 'the second change', 1200)
+})
+
 void t.test('a burst of changes is applied in one sync', async (t) => {
   const { world, kernel, proxy } = await setup(2n)
   await world.until(() => proxy.health().isHealthy, 'the first sync')

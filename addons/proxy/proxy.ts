@@ -9,6 +9,7 @@ import type { Features } from '../../lib/api/features.ts'
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
 import type { EndpointSlice, Node, Service } from '../../lib/api/persisted.ts'
 import type { Informer, Informers } from '../../lib/client/index.ts'
+import { keyOf } from '../../lib/client/informer.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
@@ -18,6 +19,7 @@ import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { throughBalancer } from './api-balancer.ts'
 import { type Backend, type Digest, iptablesBackend, ipvsBackend, nftablesBackend } from './backends.ts'
+import { EndpointLag } from './endpoint-lag.ts'
 import { FamilyRules, zoneOf } from './family-rules.ts'
 import { type HealthPort, HealthPorts, healthPorts } from './health-ports.ts'
 import type { KernelRules } from './kernel-rules.ts'
@@ -172,6 +174,7 @@ class ProxyWorker implements Proxy {
   readonly #families: readonly FamilyRules[]
   readonly #tasks: TaskGroup
   readonly #loop: SyncLoop
+  readonly #lag: EndpointLag
   readonly #programmed: readonly IpFamily[]
   readonly #healthPorts: HealthPorts
   readonly #lastKnown: LastKnown<readonly HealthPort[]>
@@ -202,6 +205,7 @@ class ProxyWorker implements Proxy {
     this.#programmed = families.filter((family) => backends[family])
     this.#healthPorts = new HealthPorts(platform, () => !this.#loop.isLate)
     this.#lastKnown = lastKnownOf('ports')
+    this.#lag = new EndpointLag(platform.clock, () => this.#loop.touch())
     this.#loop = new SyncLoop({
       clock: platform.clock,
       minIntervalMs: minSyncMs,
@@ -224,13 +228,17 @@ class ProxyWorker implements Proxy {
     this.#sources = sources
     const touch = () => this.#loop.touch()
     sources.services.onChange({ add: touch, update: touch, delete: touch })
-    const touchSlice = (slice: EndpointSlice) => {
-      if (!isHeadless(slice)) touch()
+    const noteSlice = (slice: EndpointSlice, change: Parameters<EndpointLag['noteChange']>[2]): void => {
+      if (isHeadless(slice)) return
+      const { namespace, labels } = slice.metadata
+      const service = sources.services.get(namespace, labels?.['kubernetes.io/service-name'] ?? '')
+      // The first list is no change, and a restarted proxy must keep the endpoints that it has served.
+      this.#lag.noteChange(keyOf(slice), this.#loop.lastSyncedMs === undefined ? undefined : service, change)
     }
     sources.slices.onChange({
-      add: touchSlice,
-      update: (_previous, next) => touchSlice(next),
-      delete: touchSlice,
+      add: (after) => noteSlice(after, { after }),
+      update: (before, after) => noteSlice(after, { before, after }),
+      delete: (before) => noteSlice(before, { before }),
     })
     let facts = ''
     const nodeChanged = (node: Node) => {
@@ -280,6 +288,7 @@ class ProxyWorker implements Proxy {
   }
 
   async close(): Promise<void> {
+    this.#lag.close()
     await this.#tasks.close()
     await this.#healthPorts.close()
   }
@@ -288,7 +297,7 @@ class ProxyWorker implements Proxy {
     if (this.#sources === undefined || this.#families.length === 0) return
     const { nodeName, clusterCidr, ownAddresses = [] } = this.#config
     const all = this.#sources.services.list()
-    const slices = throughBalancer(this.#sources.slices.list(), this.#config.apiBalancerPort)
+    const slices = throughBalancer(this.#lag.view(this.#sources.slices.list()), this.#config.apiBalancerPort)
     const node = this.#sources.node.get(undefined, nodeName)
     const input = { nodeName, node, services: all, slices, clusterCidr, ownAddresses, isPeriodic }
     // Neither family waits for the other, or depends on its success.
