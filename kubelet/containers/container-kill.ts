@@ -2,6 +2,7 @@
  * Stops a container: the preStop hook, the stop signal, then SIGKILL when the grace period expires. The grace
  * period can be shortened meanwhile, as by `kubectl delete --force` after `kubectl delete`.
  */
+import { signalReasons } from '../../lib/api/core/test-annotations.ts'
 import type { Container, ObjectReference } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
@@ -72,6 +73,8 @@ export interface KillRequest {
   readonly reference: ObjectReference
   readonly podIP: string
   readonly message: string
+  /** Whether the pod has `recordSignalsAnnotation`. Kubernetes has no Events for signals. */
+  readonly recordsSignals: boolean
   readonly grace: GracePeriod
   readonly signal: AbortSignal
 }
@@ -87,12 +90,15 @@ export async function killContainer(context: WorkerContext, request: KillRequest
   }
   if (grace.remainingMs > 0) await runPreStop(context, request)
   const stopSignal = await stopSignalOf(context, record, container)
+  if (request.recordsSignals) context.events.eventFor(reference, 'Normal', signalReasons.stop, stopSignal)
   await context.metrics.runtime('stop_container', () => runtime.kill(record.id, stopSignal))
   grace.holdUntil(context.platform.clock.monotonicMs() + graceMinMs)
   while (grace.remainingMs > 0 && !(await hasEnded(context, record.id))) {
     if (signal.aborted) throw signal.reason
     await grace.wait(grace.remainingMs, signal)
   }
+  if (request.recordsSignals && !(await hasEnded(context, record.id)))
+    context.events.eventFor(reference, 'Warning', signalReasons.kill, 'SIGKILL')
   const killedAtMs = context.platform.clock.monotonicMs()
   while (!(await hasEnded(context, record.id))) {
     if (signal.aborted) throw signal.reason

@@ -2,6 +2,7 @@
  * The per-container state of a pod worker: the operation in flight, the probes of the running container, and
  * the backoffs. `pod-plan.ts` reads this state to decide the next action.
  */
+import { recordSignalsAnnotation } from '../../lib/api/core/test-annotations.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { Container, PodStatus } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
@@ -314,6 +315,7 @@ export class ContainerWorker implements ContainerWork {
         reference: referenceTo(this.#parent.pod(), container),
         podIP: this.#parent.sandbox()?.ip || context.config.address,
         message: messages[reason] ?? `Stopping container ${record.containerName}`,
+        recordsSignals: this.#parent.pod().metadata.annotations?.[recordSignalsAnnotation] !== undefined,
         grace,
         signal,
       })
