@@ -1,5 +1,5 @@
 /**
- * The server side of a WebSocket (RFC 6455) on an upgraded connection. It uses only the frame codec of `ws`,
+ * One side of a WebSocket (RFC 6455) on an upgraded connection. It uses only the frame codec of `ws`,
  * without sockets or timers, so it also runs in simulations.
  */
 import { createHash } from 'node:crypto'
@@ -47,14 +47,17 @@ export function formatFrame(opcode: number, payload: Uint8Array, from: 'client' 
 
 export class WebSocket {
   readonly #connection: ByteConnection
-  readonly #receiver = new Receiver({ isServer: true, ...receiverLimits })
+  readonly #side: 'client' | 'server'
+  readonly #receiver: Writable
   /** Messages from the last chunk. The next chunk is read only when this is empty. */
   readonly #received: { readonly isPing: boolean; readonly payload: Uint8Array }[] = []
   #hasPeerClosed = false
   #isClosed = false
 
-  constructor(connection: ByteConnection) {
+  constructor(connection: ByteConnection, side: 'client' | 'server' = 'server') {
     this.#connection = connection
+    this.#side = side
+    this.#receiver = new Receiver({ isServer: side === 'server', ...receiverLimits })
     this.#receiver
       .on('message', (payload: Uint8Array) => this.#received.push({ isPing: false, payload }))
       .on('ping', (payload: Uint8Array) => this.#received.push({ isPing: true, payload }))
@@ -116,6 +119,6 @@ export class WebSocket {
   }
 
   async #send(opcode: number, payload: Uint8Array): Promise<void> {
-    if (!this.#isClosed) await this.#connection.write(formatFrame(opcode, payload, 'server'))
+    if (!this.#isClosed) await this.#connection.write(formatFrame(opcode, payload, this.#side))
   }
 }
