@@ -209,6 +209,12 @@ export const catalog: readonly SubcommandEntry[] = [
     load: async () => (await import('./commands/replay.ts')).replay,
   },
   {
+    name: 'test-app',
+    group: 'Test your code',
+    summary: 'find out whether your chart survives rollouts, drains and crashes',
+    load: async () => (await import('./commands/test-app.ts')).testApp,
+  },
+  {
     name: 'test-controller',
     group: 'Test your code',
     summary: 'find bugs in your controller with crashes, conflicts and stale caches',

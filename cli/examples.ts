@@ -67,6 +67,8 @@ export const examples: readonly (readonly [line: string, meaning: string])[] = [
   ['skedia start m2', 'start m2 and wait until it is ready'],
   ['skedia status -o json | jq -r .leader', "print the leader's name"],
   ['skedia store --data-dir data', 'one member for etcdctl, on localhost:2379'],
+  ['skedia test-app examples/rollout/broken.yaml', 'find the requests that a rollout fails'],
+  ['skedia test-app test.yaml --name skedia', 'use the running cluster, so that the test begins in seconds'],
   [
     'skedia test-controller --manifests config/default --samples config/samples -- ./bin/manager',
     'test a kubebuilder operator',

@@ -29,6 +29,7 @@ import { addVersionFlags } from '../../lib/component/feature-flags.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
 import { eraseLine } from '../output/terminal.ts'
 import { fileUrl } from '../output/file-url.ts'
+import { saveFile } from '../output/saved-file.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { withProgram } from '../../cluster/host/messages/hints.ts'
 
@@ -311,17 +312,4 @@ function replayCommand(
   const only = perturbations.length === 0 ? [] : ['--only', perturbations.join()]
   const rest = args.includes('--') ? ['--', ...program] : []
   return ['skedia', ...[...flags, ...extra].map(quoted), ...only, ...rest.map(quoted)].join(' ')
-}
-
-/** Returns the absolute path. A file that cannot be written does not change the verdict. */
-function saveFile(shell: Shell, { files }: Platform, given: string, text: string): string | undefined {
-  const path = absolute(shell, given)
-  try {
-    files.makeDirectory(path.slice(0, path.lastIndexOf('/') + 1))
-    files.write(path, text)
-    return path
-  } catch (error) {
-    shell.stderr.write(` ! ${given} was not written: ${messageOf(error)}\n`)
-    return undefined
-  }
 }

@@ -60,7 +60,8 @@ const lookalikes: readonly (readonly [RegExp, string])[] = [
   [/(^|[\s[{,])[\u2018\u201c\u201e]/, 'a typographic quotation mark; use " or \''],
 ]
 
-function documentOf(text: string): unknown {
+/** @throws ConfigError that names the line */
+export function documentOf(text: string): unknown {
   const lines = text.split(/\r\n?|\n/)
   for (const [pattern, problem] of lookalikes) {
     const index = lines.findIndex((line) => pattern.test(line.replace(/(^|[ \t])#.*/, '')))

@@ -46,9 +46,15 @@ export type { Recorder, RecorderOptions } from '../../harness/real/application/r
 export {
   type Application,
   type ApplicationClient,
+  type DeployOptions,
   deploy,
 } from '../../harness/real/application/application.ts'
-export type { DeployOptions, Replica } from '../../harness/real/application/replicas.ts'
+export type { Replica } from '../../harness/real/application/replicas.ts'
+export type { StepLimits } from '../../harness/checkers/steps/step-record.ts'
+export type { PodCheck } from '../../harness/real/rollout/pod-checks.ts'
+export type { StepPlan, TestStep } from '../../harness/real/rollout/step-plan.ts'
+export type { PodClient } from '../../harness/real/rollout/step-test.ts'
+export { type ReportedStep, reportedSteps as stepResults } from '../../harness/report/step-text.ts'
 export { verdictText as describeRun } from '../../harness/report/run-text.ts'
 export {
   type AssertionOptions,

@@ -2,7 +2,8 @@
 import type { Backend } from './backend.ts'
 import type { Settings } from './settings.ts'
 
-export interface ClusterInternals extends Pick<Backend, 'platform' | 'send' | 'track'> {
+export interface ClusterInternals
+  extends Pick<Backend, 'platform' | 'send' | 'track' | 'client' | 'cleanups' | 'kubeconfigPath'> {
   /** Aborts before anything is stopped or removed. */
   readonly closed: AbortSignal
   readonly settings: Settings

@@ -132,6 +132,20 @@ export async function deleteObjects(client: ApiClient, objects: readonly NamedOb
   }
 }
 
+/** False also if the cluster does not serve the object's kind. */
+export async function hasObject(client: ApiClient, object: NamedObject): Promise<boolean> {
+  const { name, namespace = 'default' } = object.metadata
+  try {
+    await client.resource(await discover(client, object), namespace).get(name)
+    return true
+  } catch (error) {
+    if (isNotFound(error) || error instanceof UnknownKind) return false
+    throw error
+  }
+}
+
+class UnknownKind extends Error {}
+
 async function assertServed(client: ApiClient, name: string): Promise<true> {
   const { spec, status } = await client.resource(customResourceDefinitions).get(name)
   const conditions = status?.conditions ?? []
@@ -172,6 +186,6 @@ async function discover(
   const found = served.find((one) => one.kind === kind && !one.name.includes('/'))
   const near = served.find((one) => one.kind.toLowerCase() === kind.toLowerCase())?.kind
   const advice = near ? `did you mean ${near}?` : 'apply its CustomResourceDefinition too'
-  if (!found) throw new Error(`${apiVersion} has no kind ${kind}; ${advice}`)
+  if (!found) throw new UnknownKind(`${apiVersion} has no kind ${kind}; ${advice}`)
   return { group, version, kind, resource: found.name, namespaced: found.namespaced }
 }

@@ -9,6 +9,7 @@ import { createApiClient } from '../../lib/client/index.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import { injectorOf } from '../../lib/faults/active/injector.ts'
+import type { FoundCluster } from '../state/directory/location.ts'
 import { openStoreOf } from '../state/store/open-store.ts'
 import { clusterIdentity } from '../state/pki/identities.ts'
 import type { ClusterStatus } from '../supervisor/cluster-status.ts'
@@ -108,7 +109,11 @@ function configOf({ extraArgs }: Settings): string {
   )
 }
 
-async function loadImages({ processes }: Platform, dir: string, { images, signal }: Settings): Promise<void> {
+export async function loadImages(
+  { processes }: Platform,
+  dir: string,
+  { images, signal }: Settings,
+): Promise<void> {
   if (images.length === 0) return
   const paths = images.map((image) =>
     resolve(typeof image === 'string' ? image : fileURLToPath(String(image))),
@@ -121,7 +126,7 @@ async function loadImages({ processes }: Platform, dir: string, { images, signal
     allowFailure: true,
     signal,
   })
-  if (code !== 0) throw new Error(`startCluster cannot load its images:\n${stderr}`)
+  if (code !== 0) throw new Error(`cannot load the images:\n${stderr}`)
 }
 
 function skediaCommand(): readonly [string, ...string[]] {
@@ -139,7 +144,11 @@ function skediaCommand(): readonly [string, ...string[]] {
   ]
 }
 
-function connect(platform: Platform, { cluster, dir }: EphemeralCluster, stop: () => Promise<void>): Backend {
+export function connect(
+  platform: Platform,
+  { cluster, dir }: FoundCluster,
+  stop: () => Promise<void>,
+): Backend {
   const { clock, files } = platform
   const control = requireControl(platform, { dir, cluster })
   const tls = clusterIdentity(files, dir, 'admin')

@@ -4,6 +4,7 @@
 import type { FaultKind } from '../../lib/faults/fault.ts'
 import type { WitnessReport } from '../../lib/faults/witness.ts'
 import type { Span } from '../../lib/trace/trace.ts'
+import type { StepsRecord } from './steps/step-record.ts'
 
 /** All times are on the history's clock. Pods are named as in a schedule, such as `pod/db-0`. */
 export interface ApplicationRecord {
@@ -37,6 +38,8 @@ export interface ApplicationRecord {
   readonly crashes?: readonly ContainerCrash[]
   /** What the replicas ran, each combination once. Absent before release 0.10.0. */
   readonly revisions?: readonly TestedRevision[]
+  /** Set for a test in steps. */
+  readonly steps?: StepsRecord
   /** A mistake of the user's client that makes the history untrue. */
   readonly mistake?: string | undefined
   /** Whether a write was acknowledged while work that it had started was still running. */
@@ -91,6 +94,8 @@ export interface Attempt {
   readonly error?: string | undefined
   /** Whether the application has responded, if only with a refusal. */
   readonly hasResponse: boolean
+  /** The built-in HTTP clients record only the last of this many consecutive successes. */
+  readonly count?: number
 }
 
 export interface InjectedFault extends Span {

@@ -16,7 +16,8 @@
  *     a power cut met data that is on no disk of a claim                     inconclusive
  *     otherwise                                                              held
  *
- * A run can have all of these violations. `withinRun` adds those of a model.
+ * A run can have all of these violations. `withinRun` adds those of a model, and `withStepResults` those of
+ * a test in steps.
  */
 import { hasHarm } from '../../lib/faults/fault.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
@@ -25,6 +26,7 @@ import { type History, isOk, mayWrite, type OkOperation } from '../history/histo
 import type { ApplicationRecord, ValueSample } from './application-record.ts'
 import { type Coverage, coverageOf, countsAsTested, missingWitnesses, stoppedWrites } from './coverage.ts'
 import { checkLostWrites } from './lost-writes.ts'
+import { resultsOfSteps, withStepResults } from './steps/step-verdict.ts'
 import { type Verdict, verdictOf, type Violation } from './verdict.ts'
 
 interface Facts extends ApplicationRecord, Pick<History, 'operations'> {
@@ -46,17 +48,21 @@ export function judgeApplication(
     lastRead: operations.filter(isOk).findLast(({ request }) => !mayWrite(request)),
     faultsEndMs: Math.max(...record.faults.map(({ endMs }) => endMs)),
   }
-  const hasOnlyCalls = record.hasModel && !operations.some(({ request }) => mayWrite(request))
+  const hasOnlyCalls =
+    (record.hasModel || record.steps?.clients === 'http') &&
+    !operations.some(({ request }) => mayWrite(request))
   const writes = hasOnlyCalls ? verdictOf([]) : checkLostWrites(operations)
   const [loss] = writes.violations
   const failedClient = record.failure?.isMistake && !facts.lastRead ? record.failure.message : undefined
   const mistake = record.mistake ?? failedClient ?? (loss && impossibleAcknowledgements(facts, loss))
-  const verdict = mistake
+  const ofData = mistake
     ? verdictOf([], [`the client has a mistake: ${mistake}`])
     : verdictOf(
         [...writes.violations, ...otherValues(facts), ...divergence(facts), ...failedRecovery(facts)],
         [...new Set([...doubtsOf(facts), ...writes.doubts])],
       )
+  const verdict =
+    record.steps && !mistake ? withStepResults(ofData, resultsOfSteps(operations, record)) : ofData
   const coverage = coverageOf(record, verdict)
   const warnings = [...coverage.warnings, ...warningsOf(facts, verdict)]
   return { ...verdict, coverage: { ...coverage, warnings } }

@@ -15,6 +15,7 @@ import {
   verdictText,
 } from './run-text.ts'
 import { linearizationOf, stepsText, traceOf } from './run-trace.ts'
+import { stepCharts } from './step-text.ts'
 
 const notation =
   'In an operation, r/0=v13@25 is the key r/0 with the value v13, written at revision 25, and r/* is every key that starts with r/. ' +
@@ -42,6 +43,7 @@ export function reportPage(run: Run, replayCommand: string): string {
     setting: fieldOf(run.scenario, 'scope') === 'raft' ? raftSetting : undefined,
     isBeforeFaults: isViolatedBeforeFaults(run),
     crashes: run.application?.crashes?.map(crashLines),
+    steps: stepCharts(run),
     table: clientTable(run),
     notes: coverageNotes(run),
     appendices: { "The last lines of the processes' logs": log, ...logsOf(trace) },

@@ -53,6 +53,9 @@ const rules: ReadonlyMap<string, string> = new Map(
     'one lease holder': 'At any time, only one scheduler and one controller-manager can write.',
     fencing: "A leader's write is refused once a later term of its Lease has begun.",
     recovery: 'Once the faults have ended, the application becomes ready, accepts writes and can be read.',
+    'failed-requests': 'During a step, no more requests fail than its limit allows.',
+    outage: 'During a step, no client goes without a success for longer than its limit allows.',
+    'stuck-step': 'A step ends: the old pods are gone, the new ones are ready, and the clients succeed.',
     divergence: 'Once the faults have ended, all replicas come to have the same writes.',
     'object identity':
       'An object keeps its uid, creation time and deletionTimestamp, its generation never falls, and its successor gets a new uid.',

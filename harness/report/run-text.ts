@@ -10,6 +10,7 @@ import type { History, Operation, Outcome } from '../history/history.ts'
 import type { Run } from '../checkers/run.ts'
 import type { Injection } from '../../lib/faults/fault.ts'
 import { titleOf } from './rules.ts'
+import { causeLines, stepsSummary, stepTable } from './step-text.ts'
 
 const lossesPerClientMax = 3
 const indent = ' '.repeat(15)
@@ -21,6 +22,9 @@ const headlines: Readonly<Record<Verdict['result'], string>> = {
 }
 
 export function headlineOf(run: Run): string {
+  if (run.application?.steps && run.verdict.result === 'held')
+    return '✓ held: every step stayed within its limits'
+  if (run.application?.steps && run.verdict.result === 'unknown') return '? inconclusive'
   if (isViolatedBeforeFaults(run)) return `${resultText(run)} before any fault`
   const count = run.verdict.result === 'violated' ? 0 : (run.untested?.length ?? 0)
   const untested = count === 1 ? '1 sequence of faults was' : `${count} sequences of faults were`
@@ -88,6 +92,7 @@ export function countOutcomes({
 }
 
 export function summaryOf(run: Run): string {
+  if (run.application?.steps) return stepsSummary(run, run.application.steps)
   const { history, strikes, requests, checkOptions } = run
   const { ok, failed, unknown } = requests ?? countOutcomes(run)
   const effective = strikes.filter(({ evidence }) => evidence !== undefined).length
@@ -164,8 +169,10 @@ function lossLines(operations: readonly Operation[], ids: readonly number[]): re
   })
 }
 
-/** A row of headings, and one for each client of an application. */
-export function clientTable({ verdict, history }: Run): readonly (readonly string[])[] {
+/** A row of headings, and one for each client of an application, or for each of its steps. */
+export function clientTable(run: Run): readonly (readonly string[])[] {
+  if (run.application?.steps) return stepTable(run)
+  const { verdict, history } = run
   const lost = verdict.violations.find(({ checker }) => checker === 'lost-writes')?.operations ?? []
   const rows = verdict.coverage?.clients.map(({ client, commonestError: error, ...counts }) => [
     client,
@@ -208,6 +215,15 @@ function applicationNotes({
   endMs: runEndMs,
 }: Run): readonly string[] {
   if (coverage === undefined) return []
+  if (application?.steps) {
+    const { notes, clients } = application.steps
+    const images = (application.revisions ?? []).flatMap(({ images }) => images.map(({ name }) => name))
+    const blindSpot =
+      clients === 'http' || coverage.limits.length === 0
+        ? []
+        : [`This run cannot reveal ${coverage.limits.join(', or ')}.`]
+    return [...notes, `The pods ran ${listed(images)}.`, ...blindSpot]
+  }
   const {
     longestOutage: { startMs, endMs },
     limits,
@@ -246,6 +262,7 @@ export function detailsText(run: Run): string {
         .join('  ')
         .trimEnd(),
     ),
+    ...causeLines(run),
     ...coverageNotes(run),
     ...(run.verdict.coverage?.warnings ?? []).map((warning) => `! ${warning}`),
     ...(run.directory ? [`The report is ${run.directory}/report.html`] : []),

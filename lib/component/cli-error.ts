@@ -45,6 +45,7 @@ export const errorCodes = {
   E_DATA: exitCodes.cannotCreate,
   E_DISK_FULL: exitCodes.cannotCreate,
   E_COMPONENT: exitCodes.failed,
+  E_APPLICATION: exitCodes.unknown,
   E_CONTROLLER: exitCodes.unknown,
   E_IMAGE: exitCodes.failed,
   E_PROFILE: exitCodes.failed,

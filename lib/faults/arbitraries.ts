@@ -6,6 +6,7 @@ import fc from 'fast-check'
 import { trusted } from '../api/meta/json.ts'
 import { isPowerLoss, isTargetedKind, takes } from './active/active-fault.ts'
 import { parseTarget, widened } from './active/fault-target.ts'
+import { applicationRoles } from './application-roles.ts'
 import {
   type Fault,
   type FaultEffect,
@@ -91,16 +92,17 @@ export function targetedSchedules(options: {
     throw new RangeError("targets must be a list of names, such as ['pod/db-0', 'n2']")
   for (const [name, value] of Object.entries({ timeMs, countMax }))
     if (!Number.isInteger(value) || value < 1) throw new RangeError(`${name} must be a positive whole number`)
-  const targetsFor = (kind: string) =>
-    targets.filter((name) => takes(isTargetedKind(kind) ? kind : 'partition', widened(parseTarget(name))))
-  const suitable = Object.keys(faultKinds).filter(
-    (kind) => isAppliedBy('real-pods', { kind }) && targetsFor(kind).length > 0,
-  )
+  const targetsFor = (kind: string) => targets.filter((name) => suits(kind, name))
+  const suitable = Object.keys(faultKinds).filter((kind) => targetsFor(kind).length > 0)
   const kinds = options.kinds ?? defaultKinds.filter((kind) => suitable.includes(kind))
   const unfit = kinds.find((kind) => !suitable.includes(kind === 'split' ? 'partition' : kind))
   if (unfit !== undefined || kinds.length === 0)
     throw new RangeError(`the kinds for these targets are ${suitable.join(', ')}; found ${unfit ?? 'none'}`)
-  const untimed = fc.oneof(...kinds.map((kind) => simultaneousFaults(kind, targetsFor(kind), countMax)))
+  const untimed = fc.oneof(
+    ...kinds.map((kind) =>
+      simultaneousFaults(kind, targetsFor(kind === 'split' ? 'partition' : kind), countMax),
+    ),
+  )
   const timed = fc
     .tuple(untimed, fc.constantFrom(...durationShares), fc.nat(100))
     .map(([faults, share, percent]) => {
@@ -109,7 +111,7 @@ export function targetedSchedules(options: {
       // Half of the killed pods restart at once. A primary that is back before the failover, but without its
       // data, can make its replicas discard theirs.
       const restartsAtOnce = ({ kind, target }: UntimedFault): boolean =>
-        kind === 'kill' && parseTarget(target).kind === 'pod' && percent % 2 === 0
+        kind === 'kill' && suits('delete', target) && percent % 2 === 0
       return faults.map(
         (fault): Fault => ({ ...fault, atMs, durationMs: restartsAtOnce(fault) ? 0 : durationMs }),
       )
@@ -125,6 +127,16 @@ export function targetedSchedules(options: {
   return shrinkable(sorted).filter((schedule) => schedule.length > 0)
 }
 
+/** A role such as `primary` stands for a pod. */
+function suits(kind: string, name: string): boolean {
+  if (/^(deployment|statefulset|daemonset)\//.test(name)) return kind === 'restart'
+  const isRole = applicationRoles.some((role) => role === name)
+  const target = widened(parseTarget(isRole ? `pod/${name}` : name))
+  if (kind === 'delete') return target.kind === 'pod'
+  if (kind === 'drain') return target.kind === 'node' || isRole
+  return isAppliedBy('real-pods', { kind }) && takes(isTargetedKind(kind) ? kind : 'partition', target)
+}
+
 /** Replication hides the crash of a minority, so two crashes in three hit a majority or all targets. */
 function simultaneousFaults(
   kind: FaultKind,
@@ -135,6 +147,8 @@ function simultaneousFaults(
   const some = (minLength: number, maxLength = minLength) =>
     fc.shuffledSubarray([...targets], { minLength, maxLength })
   const minorities = some(1, Math.max(1, half))
+  if (isAppliedBy('application', { kind }))
+    return fc.constantFrom(...targets).map((target) => [trusted<UntimedFault>({ kind, target })])
   if (!isTargetedKind(kind))
     return minorities.map(([target = '', ...others]) => [
       { kind: 'split', target, with: others, from: ['rest'] },

@@ -108,6 +108,8 @@ export type Driver =
   | 'real-pods'
   /** A cluster whose pods are simulated, in memory or under a supervisor: `active/pods.ts`. */
   | 'simulated-pods'
+  /** The `test` of a deployed application, through the API: `harness/real/rollout/disruptions.ts`. */
+  | 'application'
   /** A real process that impairs its own links, disk or clock: `impairments/`. */
   | 'fault-port'
   /** The store members of `skedia check`, which also have a fault port: `harness/real/members-target.ts`. */
@@ -285,12 +287,21 @@ export const faultKinds = {
   /** Timers fire up to `delayMs` late, so that other events come between two steps of the process. */
   'late-timers': { fields: { delayMs: wholeNumber(0, hourMs, [1, 5, 30]) }, drivers: ['simulation'] },
 
+  // Planned disruptions of an application. Each ends when the old pods are gone and the new ones are ready.
+  /** `kubectl delete pod`, with the pod's grace period. */
+  delete: { drivers: ['application'], witness: 'replaced-pods' },
+  /** `kubectl rollout restart` of a target such as `deployment/web`. */
+  restart: { drivers: ['application'], witness: 'replaced-pods' },
+  /** `kubectl drain`. A pod that can run on no other node waits for the fault's duration. */
+  drain: { drivers: ['application'], witness: 'replaced-pods' },
+  /** `helm upgrade` or new manifests. For the target `machine`, a new release of Skedia itself. */
+  upgrade: { drivers: ['application', 'life'], witness: 'replaced-pods' },
+
   // Events in the life of a cluster, for the target `machine`. See harness/workloads/life/.
   /** `skedia down`, and a boot with empty memory. */
   reboot: { drivers: ['life'] },
   /** `skedia down` and `skedia up`. */
   'down-and-up': { drivers: ['life'] },
-  upgrade: { drivers: ['life'] },
   /** `skedia rotate`, which is interrupted after `steps` of its steps. A default cluster has about forty. */
   rotate: {
     fields: { by: choice(['nothing', 'kill', 'power-cut']), steps: wholeNumber(1, 1000, rotationSteps) },

@@ -19,6 +19,8 @@ export const witnesses = {
     'store larger values or give it a longer duration, so that a write needs a new block of the disk (usually 4 KiB)',
   /** A byte of a file was read, and written back with one bit changed. */
   'flipped-bit': 'store data in the claim before the fault begins',
+  /** A pod that existed before the disruption is gone or terminating. */
+  'replaced-pods': 'change something in the template of the pods, such as an annotation',
   /** The process has counted the frames, syncs or timers that the fault affected. */
   'counted-hits': 'give it a longer duration, or choose a process that has work to do',
 } as const

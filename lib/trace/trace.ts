@@ -1,5 +1,6 @@
 /** Everything that the player shows of one real or simulated run, as plain JSON on one clock. */
 import type { TraceEvent } from './events.ts'
+import type { StepChart } from './step-chart.ts'
 
 export interface Trace extends EventRecord {
   /** Processes that are in no group but have events get a lane too. */
@@ -107,6 +108,8 @@ export interface Report {
   readonly isBeforeFaults?: boolean | undefined
   /** For each container that crashed, a heading and its last lines. */
   readonly crashes?: readonly (readonly string[])[] | undefined
+  /** For an application that was tested in steps. */
+  readonly steps?: readonly StepChart[] | undefined
   /** Its first row has the headings. */
   readonly table?: readonly (readonly string[])[] | undefined
   readonly notes?: readonly string[] | undefined

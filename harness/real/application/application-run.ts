@@ -26,6 +26,7 @@ import { judgeApplication } from '../../checkers/application-verdict.ts'
 import type { SearchLimits } from '../../checkers/engine/budget.ts'
 import type { Model } from '../../checkers/models/model.ts'
 import { type Run, withinRun } from '../../checkers/run.ts'
+import type { StepsRecord } from '../../checkers/steps/step-record.ts'
 import { runOfHistory } from '../../checkers/user-run.ts'
 import { isOk, type Operation, steps } from '../../history/history.ts'
 import { callOf, type ModelOperation } from '../../history/model-operation.ts'
@@ -42,7 +43,7 @@ import {
 } from './client-results.ts'
 import { killedExitCode } from './crashes.ts'
 import { Evidence } from './evidence.ts'
-import { FaultLog, requireRunnable } from './fault-log.ts'
+import { type FaultInjection, FaultLog, requireRunnable } from './fault-log.ts'
 import { witnessInRun } from './fault-witness.ts'
 import { placeOf, PodObserver, podTarget, UnreadyPods } from './pod-observer.ts'
 import type { RecordedCluster, Recorder, RecorderOptions } from './recorder.ts'
@@ -89,7 +90,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   /** The pods of an `Application.test`. Without them, the replicas are inferred. */
   readonly #testedPods: readonly string[] | undefined
   readonly #zeroMs: number
-  readonly #recorder = new HistoryRecorder<Input, Output>({ monotonicMs: () => this.#nowMs() })
+  readonly #recorder = new HistoryRecorder<Input, Output>({ monotonicMs: () => this.nowMs() })
   readonly #pods: PodObserver | undefined
   readonly #volumes: ReplicaVolumes | undefined
   readonly #evidence: Evidence
@@ -102,6 +103,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   }
   #volumeUses: { readonly atMs: number; readonly uses: readonly VolumeUse[] } = { atMs: 0, uses: [] }
   #hasSynced = false
+  #steps: (() => StepsRecord) | undefined
 
   constructor(cluster: RecordedCluster, options: RecorderOptions, testedPods?: readonly string[]) {
     if (typeof cluster?.nowMs !== 'function')
@@ -126,7 +128,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     this.#testedPods = testedPods
     this.#zeroMs = cluster.nowMs()
     this.#faults = new FaultLog(cluster, this.#zeroMs)
-    this.#pods = internals && new PodObserver(internals, () => this.#nowMs())
+    this.#pods = internals && new PodObserver(internals, () => this.nowMs())
     if (hasDisks) this.#volumes = new ReplicaVolumes(clusterPaths(dirname(`${cluster.kubeconfigPath}`)).nodes)
     this.#evidence = new Evidence(runsDir, internals?.closed)
     Object.defineProperty(this.#recorder.calls, recorderKey, { value: this })
@@ -142,12 +144,30 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     if (![schedule, clients].every(Array.isArray) || clients.some((client) => typeof client !== 'function'))
       throw new RangeError('run(schedule, clients) needs a list of faults, and a list of functions')
     await requireRunnable(this.#cluster, schedule)
-    this.#notes.interruptions = []
-    await this.#observed(() => this.#play(completed(schedule), clients)).catch((error: unknown) => {
-      this.#notes.interruptions = [`the run ended with an error: ${errorText(error)}`]
-      this.#evidence.announce(this.#snapshot())
-      throw error
-    })
+    await this.#drive(() => this.play(completed(schedule)), clients)
+  }
+
+  /** Like `run`, but `perform` chooses the faults as it goes. `recordOf` gives its steps so far. */
+  runSteps(
+    recordOf: () => StepsRecord,
+    perform: () => Promise<void>,
+    clients: readonly (() => unknown)[],
+  ): Promise<void> {
+    this.#steps = recordOf
+    return this.#drive(perform, clients)
+  }
+
+  play(schedule: Schedule, inject?: FaultInjection): Promise<void> {
+    return this.#faults.play(schedule, inject)
+  }
+
+  get attempts(): readonly Attempt[] {
+    return this.#attempts
+  }
+
+  /** Counts a request that a client in a pod has made and timed itself. */
+  noteRequest(attempt: Attempt): void {
+    this.#attempts.push(attempt)
   }
 
   async write(client: string, perform: (value: string, signal: AbortSignal) => unknown): Promise<boolean> {
@@ -230,7 +250,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       // client work, so a later such error comes from an unexpected response.
       const isTypo = this.#testedPods === undefined && isProgramError(propertiesOf(error).cause ?? error)
       const isMistake = error instanceof ClientMistake || isTypo
-      if (!this.#internals?.closed.aborted) this.#notes.failure = { message, atMs: this.#nowMs(), isMistake }
+      if (!this.#internals?.closed.aborted) this.#notes.failure = { message, atMs: this.nowMs(), isMistake }
       throw error
     })
   }
@@ -267,7 +287,16 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     else if (this.#recorder.calls.length === 0) this.noteOtherValues(this.#earlier.judge(reads, written))
   }
 
-  async #play(faults: Schedule, clients: readonly (() => unknown)[]): Promise<void> {
+  async #drive(perform: () => Promise<void>, clients: readonly (() => unknown)[]): Promise<void> {
+    this.#notes.interruptions = []
+    await this.#observed(() => this.#withClients(perform, clients)).catch((error: unknown) => {
+      this.#notes.interruptions = [`the run ended with an error: ${errorText(error)}`]
+      this.#evidence.announce(this.#snapshot())
+      throw error
+    })
+  }
+
+  async #withClients(perform: () => Promise<void>, clients: readonly (() => unknown)[]): Promise<void> {
     const cluster = this.#cluster
     await this.syncDisksOnce()
     await this.#faults.readLayout(this.#internals?.settings.machines !== undefined)
@@ -281,9 +310,10 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       clients.map((client) => repeat(client).finally(() => (runningCount -= 1))),
     )
     try {
-      await this.#faults.play(faults)
-      const endMs = this.#nowMs()
-      await cluster.sleep(tailMs)
+      await perform()
+      const endMs = this.nowMs()
+      // Each step has waited for its clients already.
+      if (this.#steps === undefined) await cluster.sleep(tailMs)
       pauseMs = Math.max(pauseMs, pollMs)
       // `Application.test` has its own wait for the recovery.
       if (this.#testedPods === undefined) await this.#untilSuccess(endMs, () => runningCount > 0)
@@ -326,8 +356,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       return Math.max(...excused.map(({ lastSeenMs }) => lastSeenMs))
     }
     for (let attempt = 0; ; attempt += 1) {
-      await this.#sleepUntil(() => lastExcusedMs() < this.#nowMs() - 2 * pollMs, backOffMsMax)
-      const startMs = this.#nowMs()
+      await this.#sleepUntil(() => lastExcusedMs() < this.nowMs() - 2 * pollMs, backOffMsMax)
+      const startMs = this.nowMs()
       try {
         return await wait()
       } catch (error) {
@@ -338,14 +368,14 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   }
 
   async #sleepUntil(condition: () => boolean, timeoutMs: number): Promise<void> {
-    const endMs = this.#nowMs() + timeoutMs
-    while (!condition() && this.#nowMs() < endMs) await this.#cluster.sleep(pollMs)
+    const endMs = this.nowMs() + timeoutMs
+    while (!condition() && this.nowMs() < endMs) await this.#cluster.sleep(pollMs)
   }
 
   /** The run so far, with its verdict. */
   #snapshot<State>(model?: Model<State, Input, Output>, limits?: SearchLimits, interruption?: string): Run {
     const operations = withoutFalseFailures(this.#recorder.operations)
-    const endMs = this.#nowMs() + 1
+    const endMs = this.nowMs() + 1
     const history = { operations, watches: [], startRevision: 0, isShared: true, stalls: [] }
     const record = this.#record(model, endMs)
     const interruptions = interruption ? [interruption, ...record.interruptions] : record.interruptions
@@ -383,6 +413,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     const observations = { faults, attempts, events: this.#pods?.events ?? [] }
     return {
       ...this.#notes,
+      ...(this.#steps && { steps: this.#steps() }),
       driver: this.#testedPods ? 'test' : 'recorder',
       hasRealPods: this.#hasRealPods,
       hasModel: model !== undefined,
@@ -405,8 +436,10 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   #replicas(): { readonly pods: readonly Pod[]; readonly areSelected: boolean } {
     const all = this.#pods?.pods ?? []
     const deployed = this.#pods?.deployedPods ?? []
-    const tested =
-      this.#testedPods && all.filter(({ metadata }) => this.#testedPods?.includes(podTarget(metadata)))
+    const successors = (this.#steps?.().pods ?? []).map(({ name }) => name)
+    const isTested = ({ metadata }: Pod): boolean =>
+      this.#testedPods?.includes(podTarget(metadata)) || successors.includes(`${metadata.name}`)
+    const tested = this.#testedPods && all.filter(isTested)
     const selected = tested ?? (deployed.length > 0 ? deployed : undefined)
     return { pods: selected ?? all, areSelected: selected !== undefined }
   }
@@ -477,7 +510,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     call?: { readonly input: Input },
   ): (outcome: Attempt['outcome'], error?: unknown) => void {
     const isWrite = !readTypes.includes(fieldOf(call?.input, 'type') ?? call?.input)
-    const begun = { client: `${client}`, isWrite, call, callMs: this.#nowMs() }
+    const begun = { client: `${client}`, isWrite, call, callMs: this.nowMs() }
     const id =
       this.#attempts.push({ ...begun, returnMs: begun.callMs, outcome: 'unknown', hasResponse: false }) - 1
     this.#guard()
@@ -485,7 +518,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       const text = outcome === 'acknowledged' ? undefined : errorText(error)
       this.#attempts[id] = {
         ...begun,
-        returnMs: this.#nowMs(),
+        returnMs: this.nowMs(),
         outcome,
         error: text,
         hasResponse: isResponse(error),
@@ -500,7 +533,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
    */
   #noteVolumeUses(): void {
     const volumes = this.#volumes
-    const atMs = this.#nowMs()
+    const atMs = this.nowMs()
     if (volumes === undefined) return
     const isDue = this.#faults.strikes(atMs).length === 0 && atMs - this.#volumeUses.atMs >= pollMs
     if (isDue || this.#volumeUses.uses.length === 0)
@@ -522,11 +555,11 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   /** Enforces `timeoutMs`. The cluster's `sleep` cannot be cancelled, so the timer sleeps in short steps. */
   async #inTime<T>(perform: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const late = new AbortController()
-    const endMs = this.#nowMs() + this.#options.timeoutMs
+    const endMs = this.nowMs() + this.#options.timeoutMs
     let isSettled = false
     const work = perform(late.signal)
     const watch = async (): Promise<T> => {
-      while (!isSettled && this.#nowMs() < endMs)
+      while (!isSettled && this.nowMs() < endMs)
         await this.#cluster.sleep(Math.min(50, this.#options.timeoutMs))
       if (isSettled) return work
       late.abort(Object.assign(new Error('timed out'), { code: 'ETIMEDOUT' }))
@@ -543,7 +576,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     }
   }
 
-  #nowMs(): number {
+  /** The history's clock. */
+  nowMs(): number {
     return this.#cluster.nowMs() - this.#zeroMs
   }
 }

@@ -18,6 +18,9 @@ import type { InjectedFault } from '../../checkers/application-record.ts'
 import { hitsControlPlane, type PlacedPod, podsTouchedBy } from './fault-reach.ts'
 import type { RecordedCluster } from './recorder.ts'
 
+/** Carries out a schedule, as `cluster.faults.run` does. */
+export type FaultInjection = (onInjection: (injection: Injection) => void) => Promise<readonly Injection[]>
+
 export class FaultLog {
   readonly schedules: Schedule[] = []
   readonly misses: Miss[] = []
@@ -44,7 +47,10 @@ export class FaultLog {
   }
 
   /** A fault is recorded as soon as it begins, so an interrupted run has it too. */
-  async play(schedule: Schedule): Promise<void> {
+  async play(
+    schedule: Schedule,
+    inject: FaultInjection = (onInjection) => this.#cluster.faults.run(schedule, { onInjection }),
+  ): Promise<void> {
     const startMs = this.#cluster.nowMs() - this.#zeroMs
     const entries = new Map<Fault, { readonly dueMs: number; injection: Injection }>()
     const onInjection = (injection: Injection): void => {
@@ -53,7 +59,7 @@ export class FaultLog {
       entries.set(injection.fault, Object.assign(entry, { injection }))
     }
     this.schedules.push(schedule)
-    const injections = await this.#cluster.faults.run(schedule, { onInjection })
+    const injections = await inject(onInjection)
     for (const injection of injections.filter(({ targets }) => targets.length > 0)) onInjection(injection)
     this.misses.push(...missesOf(schedule, injections))
   }

@@ -7,7 +7,8 @@ import {
   parseTarget,
 } from '../../../lib/faults/active/fault-target.ts'
 import { type Groups, sidesOf } from '../../../lib/faults/active/partition.ts'
-import { type Injection, roles } from '../../../lib/faults/fault.ts'
+import { type Injection, isAppliedBy, roles } from '../../../lib/faults/fault.ts'
+import { applicationRoleOf } from '../../../lib/faults/application-roles.ts'
 import { FaultRefused } from '../../../lib/faults/refusal.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 
@@ -25,6 +26,7 @@ export function podsTouchedBy(
   pods: readonly PlacedPod[],
   layout: Layout,
 ): readonly string[] {
+  if (isAppliedBy('application', injection.fault)) return injection.targets
   const touched = parsedFaultsOf(injection, layout).flatMap((fault) =>
     fault.kind === 'partition'
       ? separatedPods(fault.groups, pods, layout)
@@ -42,7 +44,8 @@ export function hitsControlPlane(injection: Injection, layout: Layout): boolean 
 
 /** An injection does not say whom the roles in the groups of a split stood for, so they are left out. */
 function parsedFaultsOf({ fault, targets }: Injection, layout: Layout): readonly ParsedFault[] {
-  const named = (group: readonly string[]) => group.filter((name) => !roles.includes(name))
+  const named = (group: readonly string[]) =>
+    group.filter((name) => !roles.includes(name) && !applicationRoleOf(name))
   const resolved =
     fault.kind === 'split' ? { ...fault, with: named(fault.with), from: named(fault.from) } : fault
   return targets

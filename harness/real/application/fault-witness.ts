@@ -33,6 +33,7 @@ export function witnessInRun(fault: InjectedFault, run: RunObservations): Witnes
     case 'dropped-packets':
     case 'delayed-packets':
     case 'flipped-bit':
+    case 'replaced-pods':
     case 'counted-hits':
       return fault.witness
     default:

@@ -16,24 +16,11 @@ import { Semaphore } from '../../../lib/platform/async/semaphore.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { byName } from '../../../lib/trace/wording.ts'
 import { crashLines } from '../../report/run-text.ts'
+import { clientKey, defaultSelector } from '../rollout/site.ts'
 import { CrashLog } from './crashes.ts'
 import { podNameLabel, podTarget, replicaKey, stateOf, UnreadyPods } from './pod-observer.ts'
 import { readPodsBefore, updatePods } from './pod-update.ts'
 import { until, untilClientWorks } from './waiting.ts'
-
-export interface DeployOptions {
-  /** A label selector for the replicas, such as `app=db`. */
-  readonly selector: string
-  /** Omit them for an application that you have installed yourself, for example with Helm. */
-  readonly manifests?: readonly Manifest[]
-  /** The namespace of the replicas. Default `default`. */
-  readonly namespace?: string
-  /**
-   * Prepares each new set of ready pods, for example with a table. It is repeated while it throws. With a
-   * `setup`, every test begins with new pods and claims, also if you have installed the application yourself.
-   */
-  readonly setup?: (replicas: readonly Replica[]) => unknown
-}
 
 /** A pod. Its addresses work from the host, also while it is unready or partitioned, and after a restart. */
 export interface Replica {
@@ -46,7 +33,19 @@ export interface Replica {
   readonly ports: Readonly<Record<string, number>>
 }
 
-type Deployment = DeployOptions & Required<Omit<DeployOptions, 'setup'>> & { readonly cluster: Cluster }
+/** The options of `deploy`, with their defaults. */
+interface Deployment {
+  readonly cluster: Cluster
+  readonly selector: string
+  readonly namespace: string
+  readonly manifests: readonly Manifest[]
+  readonly chart?: unknown
+  readonly publish?: boolean
+  readonly setup?: (replicas: readonly Replica[]) => unknown
+  install(): Promise<void>
+}
+
+const noAddresses = { address: '', port: 0, ports: {} }
 
 /** The place of one replica, which successive pods take. Each of them has `label` as its `podNameLabel`. */
 interface Slot {
@@ -82,21 +81,25 @@ export class Replicas {
   static async #deploy(deployment: Deployment): Promise<Replicas> {
     const { cluster, manifests, selector } = deployment
     const before =
-      manifests.length > 0 ? await until(cluster, 'the API', () => readPodsBefore(deployment)) : undefined
-    await cluster.apply(...manifests)
+      manifests.length > 0 || deployment.chart
+        ? await until(cluster, 'the API', () => readPodsBefore(deployment))
+        : undefined
+    await deployment.install()
     await updatePods(deployment, before)
-    const found = await until(cluster, `the pods of ${selector}`, async () =>
-      requireReady(deployment, await activePods(deployment)),
+    const found = await until(
+      cluster,
+      selector === defaultSelector ? 'the pods' : `the pods of ${selector}`,
+      async () => requireReady(deployment, await activePods(deployment)),
     )
     const slots = found.map(async (pod) => ({
       label: pod.metadata.labels?.[podNameLabel] ?? `${pod.metadata.name}`,
       node: `${pod.spec?.nodeName}`,
-      addresses: await expose(deployment, pod),
+      addresses: deployment.publish === false ? noAddresses : await expose(deployment, pod),
       targets: new Set<string>(),
       pod,
     }))
     const replicas = new Replicas(deployment, await Promise.all(slots))
-    await replicas.#findPods()
+    await replicas.findPods()
     await replicas.#setUp()
     return replicas
   }
@@ -130,7 +133,7 @@ export class Replicas {
 
   /** @throws Error unless all the replicas that their owners want are ready */
   async requireReady(): Promise<void> {
-    await requireReady(this.#deployment, await this.#findPods())
+    await requireReady(this.#deployment, await this.findPods())
   }
 
   /** Follows a change of the template or the settings since `deploy`, as by `helm upgrade`. */
@@ -151,7 +154,7 @@ export class Replicas {
   }
 
   async #renew(): Promise<void> {
-    await until(this.#deployment.cluster, 'the API', () => this.#findPods())
+    await until(this.#deployment.cluster, 'the API', () => this.findPods())
     const replaceable = this.#slots.filter(
       ({ pod }) =>
         controllerOf(pod) ?? (this.renewsData && this.#isInManifests(pods.kind, pod.metadata.name)),
@@ -207,7 +210,7 @@ export class Replicas {
       })
       if (this.renewsData) await cluster.apply(...manifests)
       await until(cluster, `the new pods of ${selector}`, async () => {
-        const found = await this.#findPods()
+        const found = await this.findPods()
         for (const pod of found) await this.#admit(pod)
         // In a rolling replacement, only this pod must be ready. The others may be unready until their own
         // turn.
@@ -233,7 +236,7 @@ export class Replicas {
   }
 
   /** Puts each pod into its slot, or into a free one. @returns the active pods */
-  async #findPods(): Promise<readonly Pod[]> {
+  async findPods(): Promise<readonly Pod[]> {
     const { cluster, namespace } = this.#deployment
     const found = await activePods(this.#deployment)
     const unlabelled = found.filter(({ metadata }) => !metadata.labels?.[podNameLabel])
@@ -298,7 +301,9 @@ async function setTaints({ client }: Cluster, isTainted: boolean): Promise<true>
 
 async function activePods({ cluster, namespace, selector }: Deployment): Promise<readonly Pod[]> {
   const { items } = await cluster.client.resource(pods, namespace).list({ labelSelector: selector })
-  return items.filter(isPodActive).sort((a, b) => byName(`${a.metadata.name}`, `${b.metadata.name}`))
+  return items
+    .filter((pod) => isPodActive(pod) && pod.metadata.labels?.[clientKey] === undefined)
+    .sort((a, b) => byName(`${a.metadata.name}`, `${b.metadata.name}`))
 }
 
 /** @returns `found`. @throws Error unless those are all the pods that their owners want, and are ready */
@@ -306,7 +311,12 @@ async function requireReady(
   { cluster: { client }, namespace, selector }: Deployment,
   found: readonly Pod[],
 ): Promise<readonly Pod[]> {
-  if (found.length === 0) throw new Error(`no pod in the namespace ${namespace} matches ${selector}`)
+  if (found.length === 0)
+    throw new Error(
+      selector === defaultSelector
+        ? `the namespace ${namespace} has no pod`
+        : `no pod in the namespace ${namespace} matches ${selector}`,
+    )
   const unready = found.filter((pod) => !isPodReady(pod))
   if (unready.length > 0) throw new UnreadyPods(unready)
   const owners = [

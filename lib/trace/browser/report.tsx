@@ -10,6 +10,7 @@ import { LogEvidence } from './log-evidence.tsx'
 import { Difference } from './objects.tsx'
 import { playerKeys, type PlayerState, usePlayer } from './player-state.ts'
 import { Player, Text } from './player.tsx'
+import { StepCharts } from './step-charts.tsx'
 
 const tones = { held: 'good', violated: 'bad', unknown: 'warn' } as const
 
@@ -43,6 +44,7 @@ function Run({ report }: { readonly report: Report }): VNode {
   useKeys(playerKeys(player))
   return (
     <>
+      <StepCharts steps={report.steps ?? []} />
       <Findings player={player} report={report} />
       {report.trace.findings.length === 0 && <Crashes report={report} />}
       {report.setting && <p class="hint">{report.setting}</p>}

@@ -1,0 +1,27 @@
+/** Where an application runs, and the queries about its pods that the files of this directory share. */
+import type { ClusterInternals } from '../../../cluster/library/internals.ts'
+import type { Cluster } from '../../../cluster/library/types.ts'
+import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
+import { pods } from '../../../lib/api/core/pod.ts'
+import type { Pod } from '../../../lib/api/persisted.ts'
+import { byName } from '../../../lib/trace/wording.ts'
+
+/** The label of the clients' pod, and the key of the taint of a node that is reserved for that pod. */
+export const clientKey = 'skedia.dev/client'
+/** Every pod of the namespace that is meant to keep running. */
+export const defaultSelector = `!${clientKey},!job-name`
+
+export interface ApplicationSite {
+  readonly cluster: Cluster
+  readonly internals: ClusterInternals
+  readonly namespace: string
+  readonly selector: string
+}
+
+/** The application's pods by name, including those that are terminating. */
+export async function podsAt({ internals, namespace, selector }: ApplicationSite): Promise<readonly Pod[]> {
+  const { items } = await internals.client.resource(pods, namespace).list({ labelSelector: selector })
+  return items
+    .filter((pod) => !isPodTerminal(pod) || pod.metadata.deletionTimestamp !== undefined)
+    .sort((a, b) => byName(a.metadata.name, b.metadata.name))
+}
