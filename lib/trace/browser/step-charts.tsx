@@ -179,7 +179,7 @@ function Moments({
       freeX = x + text.length * characterWidth + 8
       return (
         <g class={`moment ${tone}`}>
-          <path d={`M${scale.x(atMs)} ${y - 20}v28`} />
+          <path d={`M${scale.x(atMs)} ${y + 8}v-16L${x - 2} ${y - 11}`} />
           <text x={x} y={y - 15}>
             {text}
           </text>
