@@ -6,7 +6,7 @@
  * a test. The slices of other Services pass through unchanged.
  */
 import { endpointLagAnnotation } from '../../lib/api/core/test-annotations.ts'
-import type { EndpointSlice, Service } from '../../lib/api/types.ts'
+import type { EndpointSlice, Service } from '../../lib/api/persisted.ts'
 import { keyOf } from '../../lib/client/informer.ts'
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import { parseDuration } from '../../lib/platform/encoding/duration.ts'

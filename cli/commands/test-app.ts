@@ -1,4 +1,6 @@
-/** `skedia test-app`: tests a chart or manifests under rollouts and faults. See docs/reference/test-app.md. */
+/**
+ * `skedia test-app`: tests a chart or manifests under rollouts and faults. See docs/reference/test-app.md.
+ */
 import type { Command } from 'commander'
 import { findObstacles } from '../../cluster/host/prerequisites.ts'
 import type { Shell } from '../../cluster/host/shell.ts'

@@ -1,4 +1,6 @@
-/** Reads the file of `skedia test-app`, and turns it into the options of `startCluster`, `deploy` and `test`. */
+/**
+ * Reads the file of `skedia test-app`, and turns it into the options of `startCluster`, `deploy` and `test`.
+ */
 import { isMap, isNode, isScalar, isSeq, LineCounter } from 'yaml'
 import { type NamedObject, readManifests } from '../../cluster/library/manifests.ts'
 import type { StepLimits } from '../../harness/checkers/steps/step-record.ts'

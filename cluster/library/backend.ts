@@ -56,7 +56,9 @@ export interface Backend {
   heal(): Promise<unknown>
   /** Only in `sim`, because a real client would keep its own clock. */
   stepClock?(offsetMs: number): void
-  /** Only for a cluster that outlives `close`. That calls them, the last first, while `client` still works. */
+  /**
+   * Only for a cluster that outlives `close`. That calls them, the last first, while `client` still works.
+   */
   readonly cleanups?: Set<() => Promise<void>>
   sleep(durationMs: number): Promise<void>
   close(): Promise<void>

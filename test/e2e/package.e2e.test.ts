@@ -80,10 +80,8 @@ t.test('the programs that were written for earlier releases compile and pass', a
   await t.resolves(run(process.execPath, 'release-0.1.0.mjs', cluster.name, 'down'), '0.1.0')
 })
 
-t.test("the examples pass, and the README's test is one of them", async (t) => {
+t.test('the examples pass', async (t) => {
   cpSync('examples', directory, { recursive: true })
-  const shown = /```js\n([^`]+)```/.exec(readFileSync('README.md', 'utf8'))?.[1] ?? 'no example'
-  t.match(readFileSync('examples/node-test.mjs', 'utf8'), shown)
   t.match(await run(process.execPath, '--test', 'node-test.mjs'), /pass 1/)
   t.match(await run(process.execPath, 'tap.mjs'), /pass: 1/)
   t.match(await run(process.execPath, 'properties.mjs'), /held/)

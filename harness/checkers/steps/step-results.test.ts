@@ -108,6 +108,15 @@ t.test('starvation makes a step inconclusive, whether it passes or fails', async
   t.equal(judge(recordOf({ stuck: 'a is Pending' }, { starved: stalled.starved }), requests()), 'unknown')
 })
 
+t.test(
+  'a stall shortly before a step spoils it for a database, which may still distrust its timers',
+  async (t) => {
+    const starved = [{ startMs: 0, endMs: 2_500 }]
+    t.equal(judge(recordOf({}, { starved, clients: 'commands' }), requests([5_000, 5_500])), 'unknown')
+    t.equal(judge(recordOf({}, { starved }), requests([5_000, 5_500])), 'violated failed-requests')
+  },
+)
+
 t.test('a brief starvation excuses only the failures that it overlaps', async (t) => {
   const brief = recordOf({}, { starved: [{ startMs: 20_000, endMs: 21_000 }] })
   t.equal(judge(brief, requests()), 'held')

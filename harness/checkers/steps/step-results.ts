@@ -1,6 +1,6 @@
 /**
- * What each step has cost the clients, and whether that is within its limits. Pure. The first row that applies
- * decides a step.
+ * What each step has cost the clients, and whether that is within its limits. Pure. The first row that
+ * applies decides a step.
  *
  *     the machine was starved for a tenth of the step, or for 2 s at once      inconclusive
  *     a limit is exceeded, also without the moments of starvation              violated
@@ -48,8 +48,11 @@ export interface StepResult {
 }
 
 const starvedShareMax = 0.1
-/** A Sentinel, for example, suspends itself for 30 s after a stall of this length. */
 const stallMsMax = 2_000
+/**
+ * A database may distrust its own timers after a stall. A Sentinel, for example, suspends itself this long.
+ */
+const aftermathMs = 30_000
 
 export function stepResultsOf(
   record: StepsRecord,
@@ -61,6 +64,7 @@ export function stepResultsOf(
   // A write that no read after a step has missed was lost by the last one.
   const stepOfLoss = ({ value }: LostWrite) =>
     steps.find(({ missing }) => missing.includes(value)) ?? steps.at(-1)
+  const reachMs = record.clients === 'http' ? 0 : aftermathMs
   return steps.map((step) => {
     const isWithin = (atMs: number): boolean => step.startMs <= atMs && atMs < step.endMs
     const own = attempts.filter((attempt) => isWithin(attempt.returnMs) && isFinished(attempt))
@@ -68,7 +72,9 @@ export function stepResultsOf(
       requests: own,
       outages: outages.filter(({ firstFailureMs }) => isWithin(firstFailureMs)),
       lost: lost.filter((write) => stepOfLoss(write) === step),
-      starved: merged(record.starved).filter((span) => overlapMs(span, step) > 0),
+      starved: merged(record.starved).filter(
+        (span) => overlapMs(span, { ...step, startMs: step.startMs - reachMs }) > 0,
+      ),
     })
   })
 }
@@ -109,7 +115,7 @@ function resultOf(step: StepRecord, facts: StepFacts): StepResult {
   })
   const problems = problemsOf(step, { ...facts, starved: [] })
   const seen = problems.map(({ message }) => message).join('; ')
-  const starvation = `the machine was starved of CPU for ${duration(starvedMs)}, so time cannot be judged${seen && ` (${seen})`}`
+  const starvation = `the machine was starved of CPU for ${duration(sum(starved.map(lengthMs)))}, so time cannot be judged${seen && ` (${seen})`}`
   const isSevere =
     starvedMs > starvedShareMax * lengthMs(step) || starved.some((span) => lengthMs(span) >= stallMsMax)
   if (isSevere || (problems.length > 0 && problemsOf(step, facts).length === 0))

@@ -1,4 +1,6 @@
-/** Deploys an application, gives each replica an address, and tests it under faults and planned disruptions. */
+/**
+ * Deploys an application, gives each replica an address, and tests it under faults and planned disruptions.
+ */
 import { clusterInternals } from '../../../cluster/library/internals.ts'
 import type { Cluster } from '../../../cluster/library/types.ts'
 import { completed, type Fault, type Schedule, type WrittenSchedule } from '../../../lib/faults/fault.ts'
@@ -25,7 +27,9 @@ import { type ReplicaClient, replicaAccesses, WriteTest } from './write-test.ts'
 
 /** Omit the chart and the manifests for an application that you have installed yourself. */
 export interface DeployOptions extends ReleaseContent {
-  /** A label selector for the replicas, such as `app=db`. Default: the namespace's pods, except those of Jobs. */
+  /**
+   * A label selector for the replicas, such as `app=db`. Default: the namespace's pods, except those of Jobs.
+   */
   readonly selector?: string
   /** The namespace of the replicas and of a Helm release. Default `default`. */
   readonly namespace?: string

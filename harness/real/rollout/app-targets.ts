@@ -1,4 +1,6 @@
-/** Resolves the targets that only an application has, such as `primary`, at the moment when a fault begins. */
+/**
+ * Resolves the targets that only an application has, such as `primary`, at the moment when a fault begins.
+ */
 import { isPodReady, isPodTerminating } from '../../../lib/api/core/pod-conditions.ts'
 import type { Pod } from '../../../lib/api/persisted.ts'
 import { parseTarget } from '../../../lib/faults/active/fault-target.ts'
@@ -27,12 +29,12 @@ export async function resolveAppTarget(
   if (role === undefined && !(isPod && wantsNode)) return [target]
   const holders = await podsOfTarget(site, role ?? target)
   if (!wantsNode && !target.startsWith('node/')) return holders.map(({ metadata }) => podTarget(metadata))
-  return [...new Set(holders.map(({ spec }) => `node/${spec?.nodeName}`))]
+  return [...new Set(holders.map(({ spec }) => `node/${spec.nodeName}`))]
 }
 
 /** The pods that a role or `pod/NAME` stands for. @throws VacantRole */
 export async function podsOfTarget(site: CheckedSite, target: string): Promise<readonly Pod[]> {
-  const running = (await podsAt(site)).filter((pod) => pod.spec?.nodeName && !isPodTerminating(pod))
+  const running = (await podsAt(site)).filter((pod) => pod.spec.nodeName && !isPodTerminating(pod))
   if (target === 'all') return running
   const holder = await holderOf(site, target, running)
   if (holder) return [holder]

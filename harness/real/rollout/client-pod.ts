@@ -93,7 +93,7 @@ async function chooseNode(site: ApplicationSite): Promise<string> {
       isConditionTrue(status?.conditions, 'Ready') && !metadata.name.startsWith('fake-'),
   )
   const reserved = usable.find(({ spec }) => spec?.taints?.some(({ key }) => key === clientKey))
-  const countOn = (name: string): number => replicas.filter(({ spec }) => spec?.nodeName === name).length
+  const countOn = (name: string): number => replicas.filter(({ spec }) => spec.nodeName === name).length
   const names = usable.map(({ metadata }) => metadata.name).reverse()
   const name = reserved?.metadata.name ?? names.sort((a, b) => countOn(a) - countOn(b))[0]
   if (name === undefined) throw new Error("no node is Ready for the clients' pod")

@@ -127,7 +127,7 @@ export class Disruptions {
     const [resolved = ''] = await resolveAppTarget(site, target, true)
     const node = resolved.replace(/^node\//, '')
     const gone = log.before.filter(
-      (pod) => pod.spec?.nodeName === node && controllerOf(pod)?.kind !== 'DaemonSet',
+      (pod) => pod.spec.nodeName === node && controllerOf(pod)?.kind !== 'DaemonSet',
     )
     if (gone.length === 0)
       throw new VacantRole(`${node} has no pod of the application that a drain would evict`)

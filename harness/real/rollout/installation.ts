@@ -1,4 +1,6 @@
-/** Installs an application from a Helm chart and manifests, upgrades it, and removes it from a shared cluster. */
+/**
+ * Installs an application from a Helm chart and manifests, upgrades it, and removes it from a shared cluster.
+ */
 import { basename, resolve } from 'node:path'
 import { persistentVolumeClaims } from '../../../lib/api/core/persistent-volume-claim.ts'
 import { namespaces } from '../../../lib/api/core/namespace.ts'

@@ -78,7 +78,7 @@ async function failureOf(
   }
   if (typeof check === 'object' && 'label' in check)
     return matchesLabels(parseLabelSelector(check.label), labels) ? undefined : `no label ${check.label}`
-  const usual = annotations?.['kubectl.kubernetes.io/default-container'] ?? `${pod.spec?.containers[0]?.name}`
+  const usual = annotations?.['kubectl.kubernetes.io/default-container'] ?? `${pod.spec.containers[0]?.name}`
   const { command, container = usual } = typeof check === 'string' ? { command: check } : check
   const request = { namespace, pod: name, container, command: ['sh', '-c', command] }
   const { exitCode, stderr } = await execToEnd(internals, request, { timeoutMs: checkTimeoutMs, signal })

@@ -1,4 +1,6 @@
-/** Runs commands in containers through the API, as `kubectl exec` does, with the protocol v5.channel.k8s.io. */
+/**
+ * Runs commands in containers through the API, as `kubectl exec` does, with the protocol v5.channel.k8s.io.
+ */
 import type { ClusterInternals } from '../../../cluster/library/internals.ts'
 import type { Status } from '../../../lib/api/types.ts'
 import { withDeadline } from '../../../lib/platform/clock.ts'

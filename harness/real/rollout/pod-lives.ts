@@ -73,13 +73,13 @@ export class PodLives {
   }
 
   #add(pod: Pod): void {
-    const containers = pod.spec?.containers ?? []
+    const containers = pod.spec.containers
     this.#lives.set(pod.metadata.uid, {
       name: pod.metadata.name,
       createdMs: this.#nowMs(),
       hasReadinessProbe: containers.some(({ readinessProbe }) => readinessProbe),
       hasPreStop: containers.some(({ lifecycle }) => lifecycle?.preStop),
-      graceMs: 1000 * (pod.spec?.terminationGracePeriodSeconds ?? 30),
+      graceMs: 1000 * (pod.spec.terminationGracePeriodSeconds ?? 30),
       ready: [],
       endpoints: [],
       primary: [],
@@ -100,12 +100,12 @@ export class PodLives {
   #notePod(pod: Pod): void {
     const { uid, deletionTimestamp } = pod.metadata
     this.#change(uid, ({ ready }) => ({
-      node: pod.spec?.nodeName,
+      node: pod.spec.nodeName,
       ready: this.#toggled(ready, isPodReady(pod)),
     }))
     if (deletionTimestamp === undefined) return
     this.#change(uid, ({ deletedMs = this.#nowMs() }) => ({ deletedMs }))
-    for (const { name, state } of pod.status?.containerStatuses ?? [])
+    for (const { name, state } of pod.status.containerStatuses ?? [])
       if (state?.terminated)
         this.#noteStop(uid, name, { exitMs: this.#nowMs(), exitCode: state.terminated.exitCode })
   }

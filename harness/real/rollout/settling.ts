@@ -1,6 +1,13 @@
-/** Waits until an application is at rest: its old pods are gone, all others are ready, and its own checks pass. */
+/**
+ * Waits until an application is at rest: its old pods are gone, all others are ready, and its own checks
+ * pass.
+ */
 import { isPodReady, isPodTerminating, podCondition } from '../../../lib/api/core/pod-conditions.ts'
+import { ApiError } from '../../../lib/api/meta/status.ts'
 import type { Pod } from '../../../lib/api/persisted.ts'
+import { messageOf } from '../../../lib/platform/assert.ts'
+import { DeadlineExceeded } from '../../../lib/platform/clock.ts'
+import { NetworkError } from '../../../lib/platform/network.ts'
 import { describePod } from '../../../lib/trace/pod-sentences.ts'
 import { counted, duration } from '../../../lib/trace/wording.ts'
 import { stateOf } from '../application/pod-observer.ts'
@@ -40,7 +47,8 @@ export async function untilNoHoldup(
   probe: () => Promise<Holdup | undefined>,
 ): Promise<void> {
   let movingMs = cluster.nowMs()
-  for (let holdup = await probe(); holdup; holdup = await probe()) {
+  const attempt = (): Promise<Holdup | undefined> => probe().catch(holdupOfOutage)
+  for (let holdup = await attempt(); holdup; holdup = await attempt()) {
     if (!holdup.isBlocked) movingMs = cluster.nowMs()
     if (cluster.nowMs() >= deadlineMs) throw new StepStuck(holdup.reason)
     if (cluster.nowMs() - movingMs >= blockedMsMax)
@@ -91,6 +99,16 @@ export async function checkPrimary(site: CheckedSite, pods: readonly Pod[]): Pro
 
 export function isUnschedulable(pod: Pod): boolean {
   return podCondition(pod, 'PodScheduled')?.reason === 'Unschedulable'
+}
+
+/** A fault or a starved machine can interrupt the API. @throws any other error */
+function holdupOfOutage(error: unknown): Holdup {
+  const isOutage =
+    error instanceof NetworkError ||
+    error instanceof DeadlineExceeded ||
+    (error instanceof ApiError && error.code >= 500)
+  if (!isOutage) throw error
+  return { reason: `the API does not respond: ${messageOf(error)}` }
 }
 
 async function failedCheckOf(site: CheckedSite, pods: readonly Pod[]): Promise<string | undefined> {

@@ -4,7 +4,8 @@
  *
  * Linux reports for each thread how long it has run, and how long it has waited for a CPU
  * (Documentation/scheduler/sched-stats.rst). A late timer of the test itself also counts, because it shows a
- * machine that was suspended.
+ * machine that was suspended. A container that waits because of its own CPU limit does not count, because it
+ * would do so in any cluster.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { pid as ownPid } from 'node:process'
@@ -20,6 +21,8 @@ const threadsPerProcessMax = 16
 export interface ThreadTimes {
   readonly ranMs: number
   readonly waitedMs: number
+  /** In how many periods its container or pod has reached its CPU limit. */
+  readonly throttledCount: number
 }
 
 /** Calls `onStarved` with each period, on the clock `nowMs`, until `signal` aborts. */
@@ -52,7 +55,7 @@ export function starvedMsBetween(
   let longestMs = 0
   for (const [thread, times] of now) {
     const earlier = before.get(thread)
-    if (earlier === undefined) continue
+    if (earlier === undefined || times.throttledCount > earlier.throttledCount) continue
     const waitedMs = times.waitedMs - earlier.waitedMs
     if (waitedMs >= waitedMsMin && waitedMs >= slowdownMin * (times.ranMs - earlier.ranMs))
       longestMs = Math.max(longestMs, waitedMs)
@@ -77,10 +80,11 @@ class ClusterProcesses {
     for (const [pid, relation] of this.#known) {
       if (relation === 'other') continue
       const ids = relation === 'own' ? [pid] : list(`/proc/${pid}/task`).slice(0, threadsPerProcessMax)
+      const throttledCount = relation === 'own' ? 0 : throttledCountOf(pid)
       for (const id of ids) {
         const [ranNs, waitedNs] = read(`/proc/${pid}/task/${id}/schedstat`).split(' ')
         if (waitedNs !== undefined)
-          threads.set(id, { ranMs: Number(ranNs) / 1e6, waitedMs: Number(waitedNs) / 1e6 })
+          threads.set(id, { ranMs: Number(ranNs) / 1e6, waitedMs: Number(waitedNs) / 1e6, throttledCount })
       }
     }
     return threads
@@ -95,6 +99,17 @@ class ClusterProcesses {
     if (parent === undefined || parent === `${ownPid}`) return 'other'
     return this.#classify(parent) === 'other' ? 'other' : 'descendant'
   }
+}
+
+/** Counts for the process's cgroup and for its parent, which is the pod's. */
+function throttledCountOf(pid: string): number {
+  const groups = read(`/proc/${pid}/cgroup`)
+  const v1 = /^\d+:(?:\w+,)*cpu(?:,\w+)*:(.*)/m.exec(groups)?.[1]
+  const path = v1 === undefined ? `/sys/fs/cgroup${/^0::(.*)/m.exec(groups)?.[1]}` : `/sys/fs/cgroup/cpu${v1}`
+  const countAt = (group: string): number =>
+    Number(/^nr_throttled (\d+)/m.exec(read(`${group}/cpu.stat`))?.[1] ?? 0)
+  // The limit of a group around the whole cluster, as in a CI job, is starvation.
+  return path.includes('kubepods') ? countAt(path) + countAt(`${path}/..`) : 0
 }
 
 /** Empty if the process has ended, or the system has no /proc. */

@@ -220,7 +220,7 @@ export class StepRunner {
     for (;;) {
       try {
         const running = (await podsAt(site)).filter(
-          (pod) => pod.status?.phase === 'Running' || isPodTerminating(pod),
+          (pod) => pod.status.phase === 'Running' || isPodTerminating(pod),
         )
         const checked = await checkPrimary(site, running)
         this.#lives.notePrimaries(

@@ -1,4 +1,6 @@
-/** `Application.test` for a list of steps, a schedule with roles or planned disruptions, or clients in a pod. */
+/**
+ * `Application.test` for a list of steps, a schedule with roles or planned disruptions, or clients in a pod.
+ */
 import { services } from '../../../lib/api/core/service.ts'
 import type { Schedule } from '../../../lib/faults/fault.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
@@ -58,7 +60,10 @@ interface StartedClients extends StepClients {
 type TestRun = ApplicationRun<unknown, unknown>
 
 const podTimeoutMs = 2_000
-/** How long the URL may fail after the pods have become ready, as while an ingress controller loads its routes. */
+/**
+ * How long the URL may fail after the pods have become ready, as while an ingress controller loads its
+ * routes.
+ */
 const firstSuccessMsMax = 30_000
 const steadyMs = 1_000
 const relabelMs = 500

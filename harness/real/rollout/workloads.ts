@@ -1,4 +1,6 @@
-/** The Deployments, StatefulSets and DaemonSets of an application, and whether their rollouts are complete. */
+/**
+ * The Deployments, StatefulSets and DaemonSets of an application, and whether their rollouts are complete.
+ */
 import { daemonSets } from '../../../lib/api/apps/daemon-set.ts'
 import { deployments } from '../../../lib/api/apps/deployment.ts'
 import { statefulSets } from '../../../lib/api/apps/stateful-set.ts'
