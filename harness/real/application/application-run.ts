@@ -28,7 +28,7 @@ import type { Model } from '../../checkers/models/model.ts'
 import { type Run, withinRun } from '../../checkers/run.ts'
 import type { StepsRecord } from '../../checkers/steps/step-record.ts'
 import { runOfHistory } from '../../checkers/user-run.ts'
-import { isOk, type Operation, steps } from '../../history/history.ts'
+import { steps } from '../../history/history.ts'
 import { callOf, type ModelOperation } from '../../history/model-operation.ts'
 import { Recorder as HistoryRecorder } from '../../history/recorder.ts'
 import {
@@ -43,6 +43,7 @@ import {
 } from './client-results.ts'
 import { killedExitCode } from './crashes.ts'
 import { Evidence } from './evidence.ts'
+import { keyOf, withoutFalseFailures } from './false-failures.ts'
 import { type FaultInjection, FaultLog, requireRunnable } from './fault-log.ts'
 import { witnessInRun } from './fault-witness.ts'
 import { placeOf, PodObserver, podTarget, UnreadyPods } from './pod-observer.ts'
@@ -585,25 +586,6 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
 /** A fault that lacks its witness has no evidence of an effect. */
 function withWitness(injection: Injection, witness: WitnessReport | undefined): Injection {
   return { ...injection, witness, evidence: witness?.isSeen === false ? undefined : injection.evidence }
-}
-
-function keyOf({ request }: Operation): string | undefined {
-  return 'success' in request ? request.success[0]?.key : undefined
-}
-
-/**
- * In a history, a failed write has no effect, but a client that returns `false` may have stored its value.
- * Such a write becomes one with an unknown outcome if a read has found its value.
- */
-function withoutFalseFailures(operations: readonly Operation[]): readonly Operation[] {
-  const found = new Set<unknown>(
-    operations.filter(isOk).flatMap(({ outcome }) => outcome.results.flat().map(({ key }) => key)),
-  )
-  return operations.map((one) =>
-    one.outcome.type === 'failed' && found.has(keyOf(one))
-      ? { ...one, outcome: { ...one.outcome, type: 'unknown' } }
-      : one,
-  )
 }
 
 /** Checks `perform` early, because the TypeError of calling a non-function would be an unknown outcome. */
