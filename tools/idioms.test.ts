@@ -2,8 +2,11 @@ import t from 'tap'
 import ts from 'typescript'
 import { findIdioms } from './idioms.ts'
 
-const declarations =
-  'declare const pods: { owner?: string; ports?: number[] }[]; let a = 1; let b = 2; declare const error: unknown'
+const declarations = [
+  "import type { Pod, Unsaved } from './lib/api/persisted.ts'",
+  'declare const pods: { owner?: string; ports?: number[] }[]; let a = 1; let b = 2; declare const error: unknown',
+  'declare const stored: Pod; declare const raw: Unsaved<Pod>; declare const found: Pod | undefined',
+].join('; ')
 
 const compressed = [
   'const [c, d] = [a, b]',
@@ -11,6 +14,10 @@ const compressed = [
   'const [g, h] = [a, b].map(String)',
   ';[a, b] = [b, a]',
   'Object(error).message',
+  'stored.spec?.nodeName',
+  'found?.spec?.nodeName',
+  "stored.metadata.namespace ?? ''",
+  '{ const { status } = stored; status?.phase }',
   'pods.flatMap((pod) => pod.owner ?? [])',
   'pods.flatMap((pod) => (pod.owner ? [pod] : []))',
   'pods.flatMap((pod) => (pod.owner ? [] : pod))',
@@ -21,6 +28,10 @@ const plain = [
   'const [first, ...others] = [a, ...pods]',
   'const [one, two] = pods.map(String)',
   'Object.keys(pods)',
+  'raw.spec?.nodeName',
+  "stored.spec.nodeName ?? ''",
+  "found?.metadata.name ?? ''",
+  '{ const { status } = found ?? {}; status?.phase }',
   'pods.flatMap((pod) => pod.ports ?? [])',
   'pods.flatMap((pod) => (pod.owner ? [pod, pod] : []))',
   'pods.flatMap((pod) => { const none = () => { return [] }; return [none] })',
@@ -29,7 +40,7 @@ const plain = [
 t.test('each compressed idiom is found, and nothing that only resembles one', async (t) => {
   const lines = [declarations, ...compressed, ...plain]
   const file = ts.createSourceFile('sample.ts', lines.join('\n'), ts.ScriptTarget.ES2022, true)
-  const options = { strict: true, lib: ['lib.es2023.d.ts'], types: [] }
+  const options = { strict: true, lib: ['lib.es2023.d.ts'], types: [], allowImportingTsExtensions: true }
   const host = ts.createCompilerHost(options)
   const program = ts.createProgram(['sample.ts'], options, {
     ...host,

@@ -1,12 +1,12 @@
 /** Finds compressed idioms that oxlint has no rule for. oxlint itself refuses `void` in an expression. */
 import ts from 'typescript'
+import { isNeedlessCondition } from './needless-conditions.ts'
 
 export interface CompressedIdiom {
   readonly line: number
   readonly advice: string
 }
 
-/** `checker` is asked only about the results of `flatMap` callbacks. */
 export function findIdioms(file: ts.SourceFile, checker: ts.TypeChecker): readonly CompressedIdiom[] {
   const found: CompressedIdiom[] = []
   const visit = (node: ts.Node): void => {
@@ -24,6 +24,7 @@ export function findIdioms(file: ts.SourceFile, checker: ts.TypeChecker): readon
 function adviceFor(node: ts.Node, checker: ts.TypeChecker): string | undefined {
   if (isParallelDeclaration(node) || isParallelAssignment(node))
     return 'several values in one statement: write a statement for each'
+  if (isNeedlessCondition(node, checker)) return 'every stored object has this field: remove the `?.` or `??`'
   if (!ts.isCallExpression(node)) return undefined
   if (ts.isIdentifier(node.expression) && node.expression.text === 'Object')
     return 'Object(value) switches off type checking: use messageOf, codeOf or propertiesOf'

@@ -8,3 +8,11 @@ void t.test('a template with an unrounded amount matches the ReplicaSet that is 
   t.ok(isSameTemplate(template('62500u'), template('63m')))
   t.notOk(isSameTemplate(template('62m'), template('63m')))
 })
+
+void t.test('so does a template that an earlier release stored without a required field', async (t) => {
+  const template = (sleep: object) => ({
+    spec: { containers: [{ name: 'c', lifecycle: { preStop: { sleep: sleep as { seconds: number } } } }] },
+  })
+  t.ok(isSameTemplate(template({}), template({ seconds: 0 })))
+  t.notOk(isSameTemplate(template({}), template({ seconds: 1 })))
+})

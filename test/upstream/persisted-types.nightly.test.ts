@@ -1,11 +1,13 @@
 /** Components also read objects from a real kube-apiserver, and objects that earlier releases have stored. */
+import { execFileSync } from 'node:child_process'
+import { unlinkSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { oldestVersion } from '../../lib/api/features.ts'
 import { withSpecAndStatus } from '../../lib/api/meta/spec-and-status.ts'
 import { readText } from '../../lib/platform/connections/http-text.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster } from '../e2e/cluster.ts'
-import { buildRelease, releases } from '../e2e/earlier-release.ts'
+import { buildRelease, release010, releases } from '../e2e/earlier-release.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { User } from '../e2e/user.ts'
 import { type FieldRule, guaranteed, required, sendSparse } from './persisted-types.ts'
@@ -36,8 +38,14 @@ t.test('kube-apiserver returns objects of the persisted types', { timeout }, asy
 
 for (const [version, commit] of Object.entries(releases))
   t.test(`${version} stores objects of the persisted types`, { timeout }, async (t) => {
-    const program = buildRelease(commit, t.testdir())
+    const directory = t.testdir()
+    const program = buildRelease(commit, directory)
     if (program === undefined) return skip(t, 'needs the git history')
+    // The apiserver of 0.1.0 imports packages that later releases do not have.
+    if (commit === release010) {
+      unlinkSync(`${directory}/node_modules`)
+      execFileSync('npm', ['ci', '--omit=dev', '--ignore-scripts'], { cwd: directory })
+    }
     const cluster = new E2eCluster('persisted-types', undefined)
     const user = new User(cluster)
     await cluster.purge()
