@@ -15,6 +15,7 @@
 import { crc32 } from 'node:zlib'
 import type { TimerPurpose } from '../clock.ts'
 import type { SimCpu } from './cpu.ts'
+import { microtasksDone, realTurn } from './turns.ts'
 
 /**
  * The process that an event belongs to. Events are dropped if it is dead, and deferred while it is paused.
@@ -114,15 +115,6 @@ const pollingUs = 60_000_000
 /** Yield to the real event loop this often, for its timers, I/O and unhandled rejections. */
 const eventsPerTurn = 256
 
-function realTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve))
-}
-
-/** A nextTick scheduled from a microtask runs once the microtask queue is empty, without a system call. */
-function microtasksDone(): Promise<void> {
-  return new Promise((resolve) => process.nextTick(resolve))
-}
-
 /** One step of FNV-1a over 32-bit words. */
 function mix(hash: number, word: number): number {
   return Math.imul(hash ^ word, 0x0100_0193) >>> 0
@@ -175,7 +167,8 @@ export class EventLoop {
 
   /** Mixes a fact into the trace hash. */
   trace(fact: string | Uint8Array): void {
-    this.#hash = crc32(fact, this.#hash)
+    // On Node 20, the CRC of some empty buffers is 0 whatever came before, which would reset the hash.
+    if (fact.length > 0) this.#hash = crc32(fact, this.#hash)
   }
 
   schedule(options: {
@@ -258,14 +251,17 @@ export class EventLoop {
     this.#isStopped = true
   }
 
-  /** Runs events up to and including `timeUs`, or until `stop`, and leaves the time there. */
-  async runUntil(timeUs: number): Promise<void> {
+  /**
+   * Runs events up to and including `timeUs`, and leaves the time there. It ends early after `stop`, or after
+   * an event that makes `isDone` true.
+   */
+  async runUntil(timeUs: number, isDone = (): boolean => false): Promise<void> {
     this.noteChange()
-    await this.#run(timeUs, false, () => this.#isStopped)
+    await this.#run(timeUs, false, () => this.#isStopped || isDone())
     this.noteChange()
   }
 
-  /** Like `runUntil`, but skips idle time. It also ends after an event that makes `isDone` true. */
+  /** Like `runUntil`, but skips idle time. */
   skipUntil(timeUs: number, isDone: () => boolean): Promise<void> {
     return this.#run(timeUs, true, () => this.#isStopped || isDone())
   }

@@ -189,3 +189,13 @@ void t.test('a deadline has expired after sleeping for its remainder, however sm
   await world.run(20)
   t.equal(waits, 2)
 })
+
+t.test('an empty fact does not reset the trace hash', async (t) => {
+  const hashAfter = (first: string): string => {
+    const { loop } = new SimWorld(1n)
+    for (const fact of [first, new Uint8Array(new ArrayBuffer(0)), new TextEncoder().encode(''), ''])
+      loop.trace(fact)
+    return loop.traceHash
+  }
+  t.not(hashAfter('one'), hashAfter('other'))
+})
