@@ -23,9 +23,9 @@ export async function startInprocBackend(settings: Settings): Promise<Backend> {
   const startMs = clock.monotonicMs()
   const world = new SimWorld(BigInt(`0x${toHex(real.random.bytes(8))}`), { startMs: clock.wallMs() })
   const outgoing = new Set<{ close(): void }>()
-  const cluster = new MemoryCluster(world, settings, (inner) =>
-    withLoopback({ inner, real: real.network }, outgoing),
-  )
+  const cluster = new MemoryCluster(world, settings, {
+    apiserverNetwork: (inner) => withLoopback({ inner, real: real.network }, outgoing),
+  })
   const calls = new PendingCalls()
   const gateway = await openGateway(real, (call) => calls.track(cluster.send(call)))
   const followClock = async (): Promise<void> => {

@@ -7,8 +7,9 @@ import { restoredOf } from '../state/backup/rewind-plan.ts'
 import { writeAll } from '../state/backup/rewind.ts'
 import { ChangeObserver } from './simulated/changes.ts'
 import * as components from './simulated/components.ts'
+import { SimulatedImpairments } from './simulated/impairments.ts'
 import { guardService } from '../../lib/platform/sim/zombie-guard.ts'
-import { createFakeNodeHost } from '../../kubelet/index.ts'
+import { createFakeNodeHost, type NodeHost } from '../../kubelet/index.ts'
 import { ActiveFaults, type FaultDriver } from '../../lib/faults/active/active-faults.ts'
 import {
   admitWithSimulatedPods,
@@ -20,10 +21,10 @@ import {
 import { assertAllHandled, type WantedState } from '../../lib/faults/active/wanted-state.ts'
 import { FaultRefused } from '../../lib/faults/refusal.ts'
 import { localMachinesOf } from '../definition/machines.ts'
-import { defined } from '../../lib/platform/assert.ts'
+import { defined, messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
-import type { HttpClient, HttpClientResponse, Network } from '../../lib/platform/network.ts'
-import type { Platform } from '../../lib/platform/platform.ts'
+import type { Address, HttpClient, HttpClientResponse, Network } from '../../lib/platform/network.ts'
+import type { Component, Platform } from '../../lib/platform/platform.ts'
 import type { SimulatedPodFaults } from '../../lib/platform/simulated-pod-faults.ts'
 import type { SimProcess, SimWorld } from '../../lib/platform/sim/index.ts'
 import { createStoreClient, type StoreClient } from '../../store/client/index.ts'
@@ -36,12 +37,42 @@ const clientPort = 2379
 const peerPort = 2380
 const connectTimeoutMs = 3000
 const kubeletPort = 10_250
+const restartDelayMs = 300
+
+/** A component, with what only some kinds can say about themselves. */
+type Started = Component & { isReady?(): boolean; isLeading?(): boolean }
 
 interface Program {
-  readonly start: (process: SimProcess) => Promise<unknown>
-  readonly onKilled?: () => void
+  readonly start: (process: SimProcess) => Promise<Started>
+  /** Only a member has a backend. */
+  readonly backend?: MemoryBackendHost
   /** Only a kubelet has a node. */
-  readonly node?: { powerOff(): void; hardware(): SimProcess; podFaults(): SimulatedPodFaults }
+  readonly node?: {
+    powerOff(): void
+    hardware(): SimProcess
+    host(): NodeHost
+    podFaults(): SimulatedPodFaults
+  }
+}
+
+export interface MemoryHooks {
+  /** Can give apiservers access to the real network. */
+  readonly apiserverNetwork?: (inner: Network) => Network
+  readonly memberNetwork?: (process: SimProcess) => Network
+  /** Can intercept the store client of an apiserver. */
+  readonly onStoreOpened?: (store: StoreClient, process: SimProcess) => void
+  /** Whether an injected fault explains the fatal error. The process then restarts, and the run goes on. */
+  readonly isExpected?: (error: unknown, name: string) => boolean
+}
+
+/** The insides of one process. `process` is undefined while it is down, and `component` also as it starts. */
+export interface MemoryProcess {
+  readonly process: SimProcess | undefined
+  readonly starts: number
+  readonly component: Started | undefined
+  readonly member: StoreMember | undefined
+  readonly backend: MemoryBackendHost | undefined
+  readonly nodeHost: NodeHost | undefined
 }
 
 export class MemoryCluster {
@@ -55,17 +86,21 @@ export class MemoryCluster {
   readonly #programs = new Map<string, Program>()
   readonly #processes = new Map<string, SimProcess>()
   readonly #members = new WeakMap<SimProcess, StoreMember>()
-  readonly #candidates = new WeakMap<SimProcess, { isLeading(): boolean }>()
+  readonly #components = new WeakMap<SimProcess, Started>()
+  readonly #starts = new Map<string, number>()
+  readonly #impairments: SimulatedImpairments
+  readonly #hooks: MemoryHooks
   readonly #hasMachines: boolean
   readonly #http: { readonly admin: HttpClient; readonly anonymous: HttpClient }
   readonly #from: Settings['from']
   #lastApiserver: Apiserver | undefined
 
-  /** `apiserverNetwork` can give apiservers access to the real network. */
-  constructor(world: SimWorld, settings: Settings, apiserverNetwork = (inner: Network): Network => inner) {
+  constructor(world: SimWorld, settings: Settings, hooks: MemoryHooks = {}) {
     const apiservers = numbered('a', settings.apiservers)
     const features = featuresOf(settings)
     this.#world = world
+    this.#hooks = hooks
+    this.#impairments = new SimulatedImpairments(world)
     this.#from = settings.from
     this.#hasMachines = settings.machines !== undefined
     this.#memberNames = numbered('m', settings.members)
@@ -86,43 +121,43 @@ export class MemoryCluster {
     const add = (name: string, start: Program['start']): void => {
       this.#programs.set(name, { start })
     }
-    const addCandidate = (name: string, start: (process: SimProcess) => Promise<{ isLeading(): boolean }>) =>
-      add(name, async (process) => this.#candidates.set(process, await start(process)))
     const changes = new ChangeObserver(world.loop, numbered('n', settings.nodes))
     const keyName = world.random.fork('token key').bytes(16).join()
     for (const name of this.#memberNames) this.#programs.set(name, this.#memberProgram(name))
     for (const name of apiservers) {
-      add(name, async ({ platform }) => {
+      add(name, async (process) => {
+        const { platform } = process
         const store = changes.observe(this.openStore(platform))
-        const network = apiserverNetwork(platform.network)
+        hooks.onStoreOpened?.(store, process)
+        const network = hooks.apiserverNetwork?.(platform.network) ?? platform.network
         this.#lastApiserver = await components.startSimApiserver(
           { ...platform, network },
           { name, store, features },
           keyName,
         )
+        return this.#lastApiserver
       })
     }
     for (const name of numbered('c', settings.machines ?? 2))
-      addCandidate(name, ({ platform }) =>
+      add(name, ({ platform }) =>
         components.startSimControllers(
           { platform, name, apiservers, features },
           { controllers: settings.controllers },
         ),
       )
     for (const name of numbered('s', settings.machines ?? 2))
-      addCandidate(name, ({ platform }) =>
-        components.startSimScheduler({ platform, name, apiservers, features }),
-      )
+      add(name, ({ platform }) => components.startSimScheduler({ platform, name, apiservers, features }))
     for (const name of numbered('n', settings.nodes))
       this.#programs.set(name, this.#nodeProgram(name, settings))
   }
 
   /**
    * API clients start last. Before the RBAC roles exist, they would be rejected and back off for a second.
+   * @param onStarted is called when all processes have been started
    */
-  start(): void {
+  start(onStarted?: () => void): void {
     for (const name of this.#memberNames) this.#spawn(name)
-    this.#startAboveStore().catch(this.platform.fatal)
+    this.#startAboveStore().then(onStarted).catch(this.platform.fatal)
   }
 
   async #startAboveStore(): Promise<void> {
@@ -156,8 +191,12 @@ export class MemoryCluster {
     return sendOver(http, { ...call, url: `${components.apiserverUrl(apiserver)}${url}` })
   }
 
+  clientAddressOf(member: string): Address {
+    return { host: member, port: clientPort }
+  }
+
   openStore(platform: Platform): StoreClient {
-    const endpoints = this.#memberNames.map((host) => ({ host, port: clientPort }))
+    const endpoints = this.#memberNames.map((name) => this.clientAddressOf(name))
     return createStoreClient(platform, { endpoints, tls: undefined })
   }
 
@@ -168,7 +207,7 @@ export class MemoryCluster {
       const process = this.#processes.get(name)
       if (!process || process.isPaused) return { name, state: process ? 'paused' : 'down' }
       const isCut = isolated.has(name)
-      if (this.#candidates.get(process)?.isLeading() && !isCut)
+      if (this.#components.get(process)?.isLeading?.() && !isCut)
         return { name, state: 'running', isLeading: true }
       if (!this.#memberNames.includes(name)) return { name, state: 'running', ...(isCut && { isCut }) }
       const raft = this.#members.get(process)?.status()
@@ -179,6 +218,27 @@ export class MemoryCluster {
         commitIndex: raft?.commitIndex,
         ...(isCut && { isCut }),
       }
+    })
+  }
+
+  inspect(name: string): MemoryProcess {
+    const { backend, node } = defined(this.#programs.get(name), name)
+    const process = this.#processes.get(name)
+    return {
+      process,
+      starts: this.#starts.get(name) ?? 0,
+      component: process && this.#components.get(process),
+      member: process && this.#members.get(process),
+      backend,
+      nodeHost: node?.host(),
+    }
+  }
+
+  /** Kills the process. It starts again after a moment, unless a fault keeps it down by then. */
+  crash(name: string): void {
+    this.#kill(name)
+    this.platform.clock.setTimer(restartDelayMs, () => {
+      if (!this.faults.wanted().processes.has(name)) this.#spawn(name)
     })
   }
 
@@ -210,11 +270,13 @@ export class MemoryCluster {
         )
       },
       // No virtual time passes here, so everything happens at one instant.
-      apply: async ({ processes, frozen, heldPods, nodesOff, cutLinks, isolated, ...rest }) => {
-        // There are no fault ports, packets or volumes here, and the faults that need them are refused.
-        const { impairments: _impairments, network: _network, fullDisks: _fullDisks, ...unknown } = rest
+      apply: async ({ processes, frozen, heldPods, nodesOff, cutLinks, isolated, impairments, ...rest }) => {
+        // There are no packets or volumes here, and the faults that need them are refused.
+        const { network: _network, fullDisks: _fullDisks, ...unknown } = rest
         assertAllHandled(unknown)
-        this.#setLinks({ cutLinks, isolated, processes })
+        const impairedLinks = impairments.flatMap((one) => (one.kind === 'cut' ? one.links : []))
+        this.#setLinks({ cutLinks: [...cutLinks, ...impairedLinks], isolated, processes })
+        this.#impairments.set(impairments)
         for (const [name, program] of this.#programs) {
           this.#setProcess(name, program, { processes, frozen, nodesOff })
           program.node?.podFaults().hold([...heldPods])
@@ -270,20 +332,15 @@ export class MemoryCluster {
 
   #setProcess(
     name: string,
-    { node, onKilled }: Program,
+    { node }: Program,
     wanted: Pick<WantedState, 'processes' | 'frozen' | 'nodesOff'>,
   ): void {
     const state = wanted.processes.get(name)
-    const running = this.#processes.get(name)
     const setPaused = (process: SimProcess, isPaused: boolean): void => {
       if (process.isPaused !== isPaused) this.#world[isPaused ? 'pause' : 'resume'](process)
     }
     if (state === undefined || state === 'paused') setPaused(this.#spawn(name), state === 'paused')
-    else if (running) {
-      this.#processes.delete(name)
-      this.#world.kill(running)
-      onKilled?.()
-    }
+    else this.#kill(name)
     if (wanted.nodesOff.has(name)) node?.powerOff()
     else if (node)
       setPaused(
@@ -296,10 +353,29 @@ export class MemoryCluster {
   #spawn(name: string): SimProcess {
     const running = this.#processes.get(name)
     if (running) return running
-    const process = this.#newProcess(name)
+    const { isExpected } = this.#hooks
+    const onCrash = (error: unknown): void => {
+      const what = `${name} has exited: ${messageOf(error)}`
+      if (isExpected?.(error, name)) {
+        this.#world.log(name, 'error', what)
+        this.crash(name)
+      } else this.#world.violate(what)
+    }
+    const process = this.#world.startProcess({ name, onCrash: isExpected && onCrash })
     this.#processes.set(name, process)
-    defined(this.#programs.get(name), name).start(process).catch(process.platform.fatal)
+    this.#starts.set(name, (this.#starts.get(name) ?? 0) + 1)
+    defined(this.#programs.get(name), name)
+      .start(process)
+      .then((component) => this.#components.set(process, component), process.platform.fatal)
     return process
+  }
+
+  #kill(name: string): void {
+    const running = this.#processes.get(name)
+    if (running === undefined) return
+    this.#processes.delete(name)
+    this.#world.kill(running)
+    this.#programs.get(name)?.backend?.kill()
   }
 
   #newProcess(name: string): SimProcess {
@@ -323,6 +399,7 @@ export class MemoryCluster {
       node: {
         hardware: () => node.hardware,
         podFaults: () => node.host.podFaults,
+        host: () => node.host,
         powerOff: () => {
           this.#world.kill(node.hardware)
           node = boot()
@@ -333,8 +410,10 @@ export class MemoryCluster {
 
   #memberProgram(name: string): Program {
     const backend = new MemoryBackendHost({ clock: this.#newProcess(`${name}-hardware`).platform.clock })
-    const start = async (process: SimProcess): Promise<void> => {
-      const member = await startStoreMember(process.platform, {
+    const start = async (process: SimProcess): Promise<StoreMember> => {
+      const network = this.#hooks.memberNetwork?.(process) ?? process.platform.network
+      const platform = { ...process.platform, network }
+      const member = await startStoreMember(platform, {
         name,
         dataDir: '/data',
         initialCluster: this.#memberNames.map((host) => ({ name: host, address: { host, port: peerPort } })),
@@ -348,8 +427,9 @@ export class MemoryCluster {
         raftTuning: { walSegmentBytes: 256 * 1024 },
       })
       this.#members.set(process, member)
+      return member
     }
-    return { start, onKilled: () => backend.kill() }
+    return { start, backend }
   }
 }
 

@@ -213,7 +213,9 @@ t.test("the harness can skip too, and a pod's token is renewed at 80% of its hou
       return inner.listenHttp({ ...options, handler: { ...handler, request } })
     },
   })
-  const cluster = new MemoryCluster(world, settingsOf({ isolation: 'sim', members: 1 }), noting)
+  const cluster = new MemoryCluster(world, settingsOf({ isolation: 'sim', members: 1 }), {
+    apiserverNetwork: noting,
+  })
   cluster.start()
   await world.run(5000)
   await Promise.all([cluster.client.resource(pods, 'default').create(pod('web')), world.skip(dayMs)])
