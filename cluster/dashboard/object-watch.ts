@@ -102,16 +102,7 @@ export class ObjectWatch {
         text: await this.#logOf(row, name, signal).catch(messageOf),
       })),
     ])
-    const revisionOf = (event: Event) => Number(event.metadata.resourceVersion)
-    const newest = items.toSorted((one, other) => revisionOf(one) - revisionOf(other)).slice(-eventsMax)
-    return {
-      events: newest.map(({ type, reason = '', message = '' }) => ({
-        tone: type === 'Warning' ? 'warn' : 'plain',
-        reason,
-        message,
-      })),
-      logs,
-    }
+    return { events: describeEvents(items), logs }
   }
 
   async #logOf({ namespace, name }: ObjectRow, container: string, signal: AbortSignal): Promise<string> {
@@ -138,4 +129,15 @@ export class ObjectWatch {
       delete: ({ metadata }) => this.#changed.set(metadata.uid, undefined),
     })
   }
+}
+
+/** The newest events, oldest first. */
+export function describeEvents(all: readonly Event[]): Details['events'] {
+  const revisionOf = (event: Event) => Number(event.metadata.resourceVersion)
+  const newest = all.toSorted((one, other) => revisionOf(one) - revisionOf(other)).slice(-eventsMax)
+  return newest.map(({ type, reason = '', message = '' }) => ({
+    tone: type === 'Warning' ? 'warn' : 'plain',
+    reason,
+    message,
+  }))
 }

@@ -1,5 +1,5 @@
 /** Status texts shared by the page, `skedia top` and the event history. */
-import { counted, duration } from '../../lib/trace/wording.ts'
+import { counted, duration, moment, timeOfDay } from '../../lib/trace/wording.ts'
 import type { ApiserverCache, Failover, Fault, Frame, LeaseHolder, Process, Tone } from './protocol.ts'
 
 export interface Phrase {
@@ -13,6 +13,12 @@ export const toneSigns: Readonly<Record<Tone, string>> = { good: '✓', warn: '!
 /** `m1`. Members of an external etcd are named by address, so they get a number instead. */
 export function shortNameOf(name: string, index: number): string {
   return name.includes(':') ? `#${index + 1}` : name
+}
+
+/** `14:03:59`, or in a simulated run `12.3 s`. */
+export function clockTime(atMs: number): string {
+  const isSimulated = moment(atMs).endsWith(' s')
+  return isSimulated ? moment(atMs, 1) : timeOfDay(atMs)
 }
 
 export function quorumPhrase({ leader, toleratesLosing, toleratesLosingMachines, problems }: Frame): Phrase {

@@ -7,14 +7,14 @@
  *     GET  /details?uid=… or ?process=…    Details
  *     POST /command  Command               {}
  */
-import { fieldOf } from '../../lib/api/meta/json.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { Trace } from '../../lib/trace/trace.ts'
+import { commandUsage, parseCommand } from './command-parser.ts'
 import { Feed, type Observe } from './feed.ts'
 import { pageFiles } from './page-files.ts'
-import { clusterActions, type Command, linkActions, memberActions, processActions } from './protocol.ts'
+import type { Command } from './protocol.ts'
 
 /** The cluster that is shown. */
 export interface Subject {
@@ -80,27 +80,6 @@ export function createDashboard(
     },
     close: () => feed.close(),
   }
-}
-
-const targetActions = [...processActions, ...memberActions]
-const commandUsage =
-  `a command is {action} for ${clusterActions.join(', ')}; {action, target} for ${targetActions.join(', ')}; ` +
-  `{action, target, peer} for ${linkActions.join(', ')}; or {action, links} for cut-links`
-
-function parseCommand(body: unknown): Command | undefined {
-  const action = fieldOf(body, 'action')
-  const target = fieldOf(body, 'target')
-  const peer = fieldOf(body, 'peer')
-  if (isAmong(clusterActions, action)) return { action }
-  const links = fieldOf(body, 'links')
-  if (action === 'cut-links' && Array.isArray(links) && links.every(Array.isArray)) return { action, links }
-  if (typeof target !== 'string') return undefined
-  if (isAmong(targetActions, action)) return { action, target }
-  return isAmong(linkActions, action) && typeof peer === 'string' ? { action, target, peer } : undefined
-}
-
-function isAmong<T>(known: readonly T[], value: unknown): value is T {
-  return known.some((one) => one === value)
 }
 
 function json(status: number, body: unknown): HttpResponse {

@@ -18,6 +18,7 @@ import { openStoreOf } from '../state/store/open-store.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
 import { renewingIdentity } from '../state/pki/identities.ts'
 import { membersOf } from '../state/store/store-members.ts'
+import { act } from '../supervisor/fault-commands.ts'
 import { lastLines, renderLogLine } from '../supervisor/log-files.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { version } from '../version.ts'
@@ -53,7 +54,7 @@ export function clusterDashboard(
       const clients = openClients(platform, running)
       const observer = new ClusterObserver({
         platform,
-        supervisor,
+        observed: supervisor,
         clients,
         records,
         check: new Check(platform, clients),
@@ -65,7 +66,7 @@ export function clusterDashboard(
     },
     executeCommand: async (command) => {
       if ('target' in command || 'links' in command || command.action === 'heal-all')
-        await executeCommand(supervisor, command)
+        await executeCommand(supervisor.faults, (action, target) => act(supervisor, action, target), command)
       else isTrafficOn = command.action === 'traffic-on'
     },
     logOf: (name) => {

@@ -16,11 +16,10 @@ import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { describeFailover } from '../../lib/trace/failovers.ts'
 import { writeEveryMs } from '../../lib/faults/progress/write-probe.ts'
 import { nodeNameOf } from '../definition/node-identity.ts'
-import type { Supervisor } from '../supervisor/supervisor.ts'
 import { CacheProbe } from './cache-probe.ts'
 import type { ConsistencyCheck, StoreClients } from './consistency-check.ts'
-import type { ElectionRecords } from './election-records.ts'
 import { FailoverMeter } from './failover-meter.ts'
+import type { ElectionSource, ObservedCluster } from './observed-cluster.ts'
 import { StatusReader } from './status-reader.ts'
 import { WriteTraffic } from './write-traffic.ts'
 
@@ -33,17 +32,21 @@ export interface ObserverClients extends StoreClients {
 
 interface ObserverOptions {
   readonly platform: Platform
-  readonly supervisor: Supervisor
+  readonly observed: ObservedCluster
   /** The observer closes these clients. */
   readonly clients: ObserverClients
   readonly check: ConsistencyCheck
-  readonly records: ElectionRecords
+  readonly records: ElectionSource
   readonly isTrafficOn: () => boolean
+  /** While it returns true, the clients and probes send a small part of their requests. Default: never. */
+  readonly isResting?: () => boolean
   readonly publish: (event: StreamEvent) => void
 }
 
 const frameEveryMs = 250
 const probeEveryMs = 1_000
+const restingWriteEveryMs = 1_000
+const restingProbeEveryMs = 10_000
 const detailsTimeoutMs = 5_000
 
 export class ClusterObserver implements Observer {
@@ -85,21 +88,27 @@ export class ClusterObserver implements Observer {
       })
     this.#informers.start()
     this.#repeat('sampler', frameEveryMs, () => this.#publishFrame())
-    this.#repeat('object watch', 2 * frameEveryMs, () => {
-      const changes = this.#objects.takeChanges()
-      this.#isLoadingObjects = this.#objects.isLoading
-      if (changes !== undefined) publish(changes)
-    })
-    this.#repeat('writer', writeEveryMs, () => {
+    this.#repeat('object watch', 2 * frameEveryMs, () => this.#publishObjects())
+    this.#repeatUnlessResting('writer', writeEveryMs, restingWriteEveryMs, () => {
       if (isTrafficOn()) this.#tasks.run('writer', (signal) => this.#traffic.write(signal))
     })
-    this.#repeat('checker', probeEveryMs, async (signal) => {
+    this.#repeatUnlessResting('checker', probeEveryMs, restingProbeEveryMs, async (signal) => {
       if (isTrafficOn()) await this.#registers.runRound(signal)
     })
-    this.#repeat('election reader', probeEveryMs, () => records.fetchRemote())
-    this.#repeat('audit', probeEveryMs, (signal) => this.#traffic.audit(signal))
+    this.#repeat('election reader', probeEveryMs, () => records.fetchRemote?.())
+    this.#repeatUnlessResting('audit', probeEveryMs, restingProbeEveryMs, (signal) =>
+      this.#traffic.audit(signal),
+    )
     for (const cache of this.#caches)
-      this.#repeat('cache probe', probeEveryMs, (signal) => cache.look(signal))
+      this.#repeatUnlessResting('cache probe', probeEveryMs, restingProbeEveryMs, (signal) =>
+        cache.look(signal),
+      )
+  }
+
+  /** Publishes the present state at once. This sends no request, so it does not change a simulated run. */
+  refresh(): Promise<void> {
+    this.#publishObjects()
+    return this.#publishFrame()
   }
 
   details(object: ObjectRow): Promise<Details> {
@@ -121,11 +130,17 @@ export class ClusterObserver implements Observer {
     await Promise.allSettled([store, ...members.values()].map((client) => client.close()))
   }
 
+  #publishObjects(): void {
+    const changes = this.#objects.takeChanges()
+    this.#isLoadingObjects = this.#objects.isLoading
+    if (changes !== undefined) this.#options.publish(changes)
+  }
+
   async #publishFrame(): Promise<void> {
-    const { platform, supervisor, publish } = this.#options
+    const { platform, observed, publish } = this.#options
     const startMs = platform.clock.monotonicMs()
-    const observations = (await supervisor.observeAll()).map((one) => this.#status.bridge(one))
-    const seen = this.#status.read(await supervisor.status(observations), observations, supervisor.faults)
+    const observations = (await observed.observeAll()).map((one) => this.#status.bridge(one))
+    const seen = this.#status.read(await observed.status(observations), observations, observed.faults)
     const leader = seen.leader
     const term = leaderTerm(seen)
     const leadership = leader === null || term === undefined ? undefined : { leader, term }
@@ -136,7 +151,7 @@ export class ClusterObserver implements Observer {
       atMs: platform.clock.wallMs(),
       ...seen,
       processes: seen.processes.map((one) =>
-        one.kind === 'kubelet' ? { ...one, node: nodeNameOf(supervisor.cluster, one.name) } : one,
+        one.kind === 'kubelet' ? { ...one, node: nodeNameOf(observed.cluster, one.name) } : one,
       ),
       caches: this.#caches.map(({ found }) => found),
       isLoadingObjects: this.#isLoadingObjects,
@@ -145,7 +160,7 @@ export class ClusterObserver implements Observer {
       failover: this.#failovers.see({
         leadership,
         startMs,
-        lastFaultMs: supervisor.lastStoreFaultMs,
+        lastFaultMs: observed.lastStoreFaultMs,
         isTrafficOn,
       }),
       elections: {
@@ -169,6 +184,22 @@ export class ClusterObserver implements Observer {
         await work(signal)
         await sleep(clock, Math.max(0, nextMs - clock.monotonicMs()), signal)
       }
+    })
+  }
+
+  #repeatUnlessResting(
+    name: string,
+    everyMs: number,
+    restingEveryMs: number,
+    work: (signal: AbortSignal) => Promise<void> | void,
+  ): void {
+    const { platform, isResting } = this.#options
+    let lastMs = Number.NEGATIVE_INFINITY
+    this.#repeat(name, everyMs, async (signal) => {
+      const nowMs = platform.clock.monotonicMs()
+      if (isResting?.() && nowMs - lastMs < restingEveryMs) return
+      lastMs = nowMs
+      await work(signal)
     })
   }
 

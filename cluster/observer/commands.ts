@@ -1,18 +1,23 @@
-/** Maps the dashboard's commands to supervisor actions and impairments. */
+/** Maps the dashboard's commands to actions and impairments. */
 import type { FaultCommand } from '../dashboard/index.ts'
+import type { Action } from '../../lib/faults/actions.ts'
 import type { Link } from '../../lib/faults/links.ts'
 import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
 import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
-import { act } from '../supervisor/fault-commands.ts'
-import type { Supervisor } from '../supervisor/supervisor.ts'
 
 /** This delay shows clearly in the latency of writes once a majority of the disks is slow. */
 const slowDiskDelayMs = 100
 
-/** @throws CliError */
-export async function executeCommand(supervisor: Supervisor, command: FaultCommand): Promise<unknown> {
-  if (command.action === 'heal-all') return act(supervisor, 'heal', 'all')
-  const { faults } = supervisor
+/** Carries out an action, and returns the name of what it hit. `heal` also takes the target `all`. */
+export type Act = (action: Action, target: string) => Promise<{ readonly name: string }>
+
+/** @throws CliError, FaultRefused */
+export async function executeCommand(
+  faults: ActiveFaults,
+  act: Act,
+  command: FaultCommand,
+): Promise<unknown> {
+  if (command.action === 'heal-all') return act('heal', 'all')
   if (command.action === 'cut-links')
     return faults.impair({
       kind: 'cut',
@@ -21,11 +26,11 @@ export async function executeCommand(supervisor: Supervisor, command: FaultComma
   const { target } = command
   switch (command.action) {
     case 'restart':
-      return act(supervisor, 'start', (await act(supervisor, 'kill', target)).name)
+      return act('start', (await act('kill', target)).name)
     case 'isolate':
-      return act(supervisor, 'cut', target)
+      return act('cut', target)
     case 'rejoin':
-      return act(supervisor, 'heal', target)
+      return act('heal', target)
     case 'slow-disk':
       return faults.impair({ kind: 'slow-disk', member: target, delayMs: slowDiskDelayMs })
     case 'heal-disk':
@@ -49,7 +54,7 @@ export async function executeCommand(supervisor: Supervisor, command: FaultComma
       )
       return healLink(faults, [target, command.peer])
     default:
-      return act(supervisor, command.action, target)
+      return act(command.action, target)
   }
 }
 

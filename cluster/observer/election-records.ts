@@ -2,12 +2,13 @@
 import { CliError } from '../../lib/component/cli-error.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import type { TraceEvent } from '../../lib/trace/events.ts'
-import { type Failover, failoversOf } from '../../lib/trace/failovers.ts'
+import { failoversOf } from '../../lib/trace/failovers.ts'
 import { merged, readRecords, recordsVersion } from '../../lib/trace/records.ts'
-import { emptyTrace, type Trace } from '../../lib/trace/trace.ts'
+import { emptyTrace } from '../../lib/trace/trace.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { machinesOf } from '../definition/machines.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
+import type { Elections, ElectionSource } from './observed-cluster.ts'
 
 interface HostRecords {
   readonly version: string
@@ -15,16 +16,9 @@ interface HostRecords {
   readonly events?: readonly TraceEvent[]
 }
 
-interface Elections {
-  /** Changes with the trace. */
-  readonly version: string
-  readonly trace: Trace
-  readonly failovers: readonly Failover[]
-}
-
 const remoteTimeoutMs = 2_000
 
-export class ElectionRecords {
+export class ElectionRecords implements ElectionSource {
   readonly #files: Files
   readonly #dir: string
   readonly #supervisor: Supervisor

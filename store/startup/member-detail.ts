@@ -15,7 +15,7 @@ export type MemberDetail = MemberStatus & {
   readonly silentPeers?: SilentPeers | undefined
 }
 
-export function detailOf(member: StoreMember, probes: PeerProbes): MemberDetail {
+export function detailOf(member: StoreMember, probes?: PeerProbes): MemberDetail {
   const { raft, machine } = member.inspect
   const { confState, progress } = raft.status()
   const names = confState.voters.map((id) => machine.state.members.get(id)?.name ?? '')
@@ -25,6 +25,6 @@ export function detailOf(member: StoreMember, probes: PeerProbes): MemberDetail 
     voterCount: names.length,
     behind: progress.filter(({ state }) => state !== 'replicate').map(({ id }) => id),
     voters: names.includes('') ? undefined : names,
-    silentPeers: probes.poll(),
+    silentPeers: probes?.poll(),
   }
 }

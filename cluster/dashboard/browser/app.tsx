@@ -1,15 +1,16 @@
 /** The root component: selection state, dialogs and panel layout. */
 import type { VNode } from 'preact'
-import { useMemo, useState } from 'preact/hooks'
+import { useContext, useMemo, useState } from 'preact/hooks'
 import { type KeyBindings, useKeys } from '../../../lib/trace/browser/keys.ts'
 import { playerKeys } from '../../../lib/trace/browser/player-state.ts'
 import type { Frame, Hello } from '../protocol.ts'
 import type { Recording } from '../recording.ts'
 import { ActionBar, choicesFor, type Send } from './actions.tsx'
-import { type ConnectionState, sendCommand, useRecording } from './connection.ts'
+import { type ConnectionState, useRecording } from './connection.ts'
 import { ControlPlane } from './control-plane.tsx'
 import { DetailsDialog, type Inspected } from './details.tsx'
 import { FailoverCard } from './failover.tsx'
+import { type Additions, HostContext } from './host.ts'
 import { KeysDialog } from './keys.tsx'
 import { LogTails } from './log-tails.tsx'
 import { Objects } from './objects.tsx'
@@ -29,6 +30,11 @@ const connectionTexts: Readonly<Record<ConnectionState, string>> = {
   lost: 'The cluster is not responding. If it was restarted, run "skedia dashboard" to get the new link.',
 }
 
+const storeHints: Readonly<Record<Hello['store'], string>> = {
+  skedia: 'Select a member, or drag across a link to cut it',
+  etcd: 'External etcd, not managed by Skedia',
+}
+
 export function App(): VNode {
   const { recording, state } = useRecording()
   const { hello } = recording
@@ -41,7 +47,7 @@ export function App(): VNode {
     )
   return (
     <div class={state === 'open' ? '' : 'disconnected'}>
-      <Cluster hello={hello} live={recording} present={present} />
+      <ClusterPanels hello={hello} live={recording} present={present} />
       {state !== 'open' && (
         <p class="notice" role="alert">
           {connectionTexts[state]}
@@ -51,8 +57,14 @@ export function App(): VNode {
   )
 }
 
-function Cluster(props: { readonly hello: Hello; readonly live: Recording; readonly present: Frame }): VNode {
-  const { hello, live, present } = props
+export function ClusterPanels(props: {
+  readonly hello: Hello
+  readonly live: Recording
+  readonly present: Frame
+  readonly additions?: Additions
+}): VNode {
+  const { hello, live, present, additions } = props
+  const host = useContext(HostContext)
   const playback = usePlayback(live, present)
   const frame = playback.recording.frames[playback.index] ?? present
   const [selected, select] = useState(present.leader ?? present.members[0]?.name ?? '')
@@ -60,11 +72,12 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
   const [guide, setGuide] = useState<'tour' | 'keys'>()
   const [commandError, setCommandError] = useState<string>()
   const canInjectFaults = hello.store === 'skedia'
+  const hasTour = canInjectFaults && !host.isSimulated
   const canAct = canInjectFaults || present.processes.some(({ name }) => name === selected)
   const send: Send = (command) => {
     playback.goLive()
     setCommandError(undefined)
-    sendCommand(command).catch((error: Error) => setCommandError(error.message))
+    host.send(command).catch((error: Error) => setCommandError(error.message))
   }
   const showLog = (name: string) => inspect({ process: name })
   const actions = canAct && <ActionBar frame={present} target={selected} send={send} showLog={showLog} />
@@ -73,27 +86,21 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
     ...playbackKeys(playback),
     ...(guide === 'tour' ? {} : playerKeys(playback.player)),
     ...(canAct ? processKeys(present, selected, select, send) : {}),
-    t: () => canInjectFaults && setGuide('tour'),
+    t: () => hasTour && setGuide('tour'),
     h: () => send({ action: 'heal-all' }),
     '?': () => setGuide('keys'),
+    ...additions?.keys,
   })
   const objects = useObjects(hello, live, present, inspect)
-  const hint = canInjectFaults
-    ? 'Select a member, or drag across a link to cut it'
-    : 'External etcd, not managed by Skedia'
   return (
     <>
-      <TopBar hello={hello} frame={frame} playback={playback} send={send} show={setGuide} />
-      <Problems frame={frame} />
-      <main class={playback.isLive ? '' : 'frozen'}>
-        <Card id="store" title="Store" hint={hint}>
-          <Ring
-            frame={frame}
-            recent={recentFrames(playback, 4)}
-            selected={selected}
-            select={select}
-            send={send}
-          />
+      <TopBar {...{ hello, frame, playback, send, hasTour }} show={setGuide}>
+        {additions?.controls(playback.player.step?.atMs, playback.goLive)}
+      </TopBar>
+      {additions ? additions.guide : <Problems frame={frame} />}
+      <main class={playback.isLive && !additions?.isPaused ? '' : 'frozen'}>
+        <Card id="store" title="Store" hint={storeHints[hello.store]}>
+          <Ring {...{ frame, selected, select, send }} recent={recentFrames(playback, 4)} />
           {canInjectFaults && actions}
         </Card>
         <FailoverCard frame={frame} send={send} />
@@ -104,7 +111,7 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
         {objects}
       </main>
       {guide === 'tour' && <Tour frame={present} select={select} onClose={closeGuide} />}
-      {guide === 'keys' && <KeysDialog onClose={closeGuide} />}
+      {guide === 'keys' && <KeysDialog additions={additions} onClose={closeGuide} />}
       {inspected && (
         <DetailsDialog {...props} inspected={inspected} send={send} onClose={() => inspect(undefined)} />
       )}

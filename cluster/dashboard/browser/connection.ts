@@ -1,6 +1,6 @@
 /** The browser's client for the supervisor: token handling, the event stream and requests. */
 import { useEffect, useState } from 'preact/hooks'
-import { emptyTrace, type Trace } from '../../../lib/trace/trace.ts'
+import type { Trace } from '../../../lib/trace/trace.ts'
 import type { Command, Details } from '../protocol.ts'
 import { emptyRecording, readEvents, record, type Recording } from '../recording.ts'
 
@@ -11,6 +11,16 @@ const reconnectMs = 2_000
 const hiddenMsMax = 60_000
 
 class TokenRefused extends Error {}
+
+export const supervisorHost = {
+  isSimulated: false,
+  send: async (command: Command): Promise<void> => {
+    await request('command', { method: 'POST', body: JSON.stringify(command) })
+  },
+  fetchTrace: async (signal: AbortSignal): Promise<Trace> => (await request('trace', { signal })).json(),
+  fetchDetails: async (subject: Readonly<Record<string, string>>, signal: AbortSignal): Promise<Details> =>
+    (await request(`details?${new URLSearchParams(subject)}`, { signal })).json(),
+}
 
 /** Moves the token from the URL to session storage, so that it does not appear in screenshots. */
 export function takeToken(): void {
@@ -46,20 +56,6 @@ export function useRecording(): { readonly recording: Recording; readonly state:
   return { recording, state }
 }
 
-/** Fetches the recorded elections again whenever their version changes. */
-export function useElections(version: string | undefined): Trace {
-  const [trace, setTrace] = useState(emptyTrace)
-  useEffect(() => {
-    const end = new AbortController()
-    // The event stream reports a supervisor that does not respond.
-    request('trace', { signal: end.signal })
-      .then((response) => response.json())
-      .then(setTrace, () => {})
-    return () => end.abort()
-  }, [version])
-  return trace
-}
-
 function useIsVisible(): boolean {
   const [isVisible, setIsLookedAt] = useState(!document.hidden)
   useEffect(() => {
@@ -74,16 +70,6 @@ function useIsVisible(): boolean {
     return () => document.removeEventListener('visibilitychange', onChange)
   }, [])
   return isVisible
-}
-
-/** @throws Error with the supervisor's reason */
-export async function sendCommand(command: Command): Promise<void> {
-  await request('command', { method: 'POST', body: JSON.stringify(command) })
-}
-
-/** @throws Error with the supervisor's reason */
-export async function fetchDetails(query: string, signal: AbortSignal): Promise<Details> {
-  return (await request(`details?${query}`, { signal })).json()
 }
 
 async function request(path: string, init: RequestInit): Promise<Response> {

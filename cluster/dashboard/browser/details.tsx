@@ -1,10 +1,10 @@
 /** A dialog that polls the events and logs of one object or process. */
 import type { VNode } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useContext, useEffect, useState } from 'preact/hooks'
 import { counted } from '../../../lib/trace/wording.ts'
 import type { Details, Frame, Hello, ObjectRow } from '../protocol.ts'
 import { ActionBar, podChoices, type Send } from './actions.tsx'
-import { fetchDetails } from './connection.ts'
+import { type Additions, HostContext } from './host.ts'
 import { Dialog, Status } from './parts.tsx'
 
 export type Inspected = ObjectRow | { readonly process: string }
@@ -17,12 +17,13 @@ export function DetailsDialog(props: {
   readonly live: { readonly objects: ReadonlyMap<string, ObjectRow> }
   readonly present: Frame
   readonly send: Send
+  readonly additions?: Additions | undefined
   readonly onClose: () => void
 }): VNode {
   const { inspected, present: frame, send } = props
   const hasRealPods = props.hello.runtime === 'runc'
   const isObject = 'uid' in inspected
-  const { details, problem } = useDetails(isObject ? `uid=${inspected.uid}` : `process=${inspected.process}`)
+  const { details, problem } = useDetails(inspected)
   const row = isObject ? props.live.objects.get(inspected.uid) : undefined
   const pod = row?.kind === 'Pod' && row.node ? `pod/${row.namespace}/${row.name}` : undefined
   const kubelet = frame.processes.find(({ node }) => row?.kind === 'Node' && node === row.name)
@@ -41,6 +42,7 @@ export function DetailsDialog(props: {
         <ActionBar frame={frame} target={pod} send={send} choices={podChoices(frame, pod, hasRealPods)} />
       )}
       {kubelet && <ActionBar frame={frame} target={kubelet.name} send={send} />}
+      {row && props.additions?.objectTools(row)}
       {problem && (
         <p role="alert">
           <Status tone="bad" text={problem} />
@@ -80,12 +82,14 @@ interface Fetched {
   readonly problem?: string
 }
 
-function useDetails(query: string): Fetched {
+function useDetails(inspected: Inspected): Fetched {
+  const host = useContext(HostContext)
+  const subject = 'uid' in inspected ? { uid: inspected.uid } : inspected
   const [fetched, setFetched] = useState<Fetched>({})
   useEffect(() => {
     const end = new AbortController()
     const fetchOnce = () =>
-      fetchDetails(query, end.signal).then(
+      host.fetchDetails(subject, end.signal).then(
         (details) => setFetched({ details }),
         (error: Error) => setFetched(({ details }) => ({ details, problem: error.message })),
       )
@@ -97,6 +101,6 @@ function useDetails(query: string): Fetched {
     }
     void follow()
     return () => end.abort()
-  }, [query])
+  }, [host, inspected])
   return fetched
 }

@@ -1,7 +1,8 @@
 /** The failover panel: the duration of the last failover, or of the current write stall. */
 import type { VNode } from 'preact'
-import { counted, duration, timeOfDay } from '../../../lib/trace/wording.ts'
+import { counted, duration } from '../../../lib/trace/wording.ts'
 import { lastFailover } from '../last-failover.ts'
+import { clockTime } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'
 import type { Send } from './actions.tsx'
 import { Card } from './parts.tsx'
@@ -39,7 +40,7 @@ function contentOf(frame: Frame): Record<'title' | 'hint' | 'tone' | 'figure' | 
   }
   return {
     title,
-    hint: `${last.subject} at ${timeOfDay(last.startMs)}`,
+    hint: `${last.subject} at ${clockTime(last.startMs)}`,
     tone: last.hasLostWrites ? 'bad' : '',
     figure: last.figure,
     text: `until ${last.until}: ${last.cost}`,

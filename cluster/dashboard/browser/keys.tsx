@@ -1,5 +1,6 @@
 /** The dialog that lists the keyboard shortcuts. */
 import type { VNode } from 'preact'
+import type { Additions } from './host.ts'
 import { Dialog } from './parts.tsx'
 
 const explanations = [
@@ -21,12 +22,19 @@ const explanations = [
   ['?', 'Show these shortcuts'],
 ] as const
 
-export function KeysDialog({ onClose }: { readonly onClose: () => void }): VNode {
+export function KeysDialog(props: {
+  readonly additions: Additions | undefined
+  readonly onClose: () => void
+}): VNode {
+  const { additions, onClose } = props
+  // The playground has scenes in place of the tour, and its own use for some keys.
+  const own = explanations.filter(([keys]) => additions === undefined || keys !== 't')
+  const rows = new Map<string, string>([...own, ...(additions?.keyExplanations ?? [])])
   return (
     <Dialog title="Keyboard shortcuts" onClose={onClose}>
       <table>
         <tbody>
-          {explanations.map(([keys, text]) => (
+          {[...rows].map(([keys, text]) => (
             <tr key={keys}>
               <td>
                 <kbd>{keys}</kbd>

@@ -1,8 +1,9 @@
 /** The current objects: nodes with their pods, and a list sorted by severity. */
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
+import { useContext, useState } from 'preact/hooks'
 import type { Hello, ObjectRow, Tone } from '../protocol.ts'
 import type { Inspected } from './details.tsx'
+import { HostContext } from './host.ts'
 import { Nodes } from './nodes.tsx'
 import { Card, Status } from './parts.tsx'
 
@@ -20,9 +21,9 @@ const views = [
   {
     name: 'Workloads',
     has: ({ kind }) => kind !== 'Pod' && kind !== 'Node',
-    whenEmpty: `There are no workloads. ${suggestion}`,
+    whenEmpty: 'There are no workloads.',
   },
-  { name: 'Pods', has: ({ kind }) => kind === 'Pod', whenEmpty: `There are no pods. ${suggestion}` },
+  { name: 'Pods', has: ({ kind }) => kind === 'Pod', whenEmpty: 'There are no pods.' },
   { name: 'Problems', has: ({ tone }) => tone === 'bad' || tone === 'warn', whenEmpty: 'No problems.' },
 ] as const satisfies readonly View[]
 
@@ -61,6 +62,8 @@ function ObjectList({ rows, inspect }: ListProps): VNode {
   const [view, setView] = useState<View>(views[0])
   const [filter, setFilter] = useState('')
   const [length, setLength] = useState(pageLength)
+  const { isSimulated } = useContext(HostContext)
+  const advice = view.name === 'Problems' || isSimulated ? '' : ` ${suggestion}`
   const needle = filter.trim().toLowerCase()
   const found = rows
     .filter(
@@ -88,7 +91,7 @@ function ObjectList({ rows, inspect }: ListProps): VNode {
   return (
     <Card id="objects" title="Objects" hint="Click a name for its events and logs" tools={tools}>
       {found.length === 0 ? (
-        <p class="empty">{needle === '' ? view.whenEmpty : 'Nothing matches the filter.'}</p>
+        <p class="empty">{needle === '' ? view.whenEmpty + advice : 'Nothing matches the filter.'}</p>
       ) : (
         <ObjectTable rows={found.slice(0, length)} inspect={inspect} />
       )}

@@ -2,13 +2,13 @@
  * Chooses the *frame*, a snapshot of the cluster, that the dashboard's panels show. That is the present one,
  * or the one at the event (*step*) that the user has selected in the player.
  */
-import { useMemo, useRef } from 'preact/hooks'
+import { useContext, useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { type PlayerState, usePlayer } from '../../../lib/trace/browser/player-state.ts'
-import { isWithin } from '../../../lib/trace/trace.ts'
+import { emptyTrace, isWithin, type Trace } from '../../../lib/trace/trace.ts'
 import { liveTrace } from '../live-trace.ts'
 import type { Frame, StoryLine } from '../protocol.ts'
 import type { Recording } from '../recording.ts'
-import { useElections } from './connection.ts'
+import { HostContext } from './host.ts'
 
 export interface Playback {
   readonly player: PlayerState
@@ -57,6 +57,19 @@ export function usePlayback(live: Recording, present: Frame): Playback {
       else if (direction === 'forward') goLive()
     },
   }
+}
+
+/** Fetches the recorded elections again whenever their version changes. */
+function useElections(version: string | undefined): Trace {
+  const host = useContext(HostContext)
+  const [trace, setTrace] = useState(emptyTrace)
+  useEffect(() => {
+    const end = new AbortController()
+    // A host that does not respond is reported elsewhere.
+    host.fetchTrace(end.signal).then(setTrace, () => {})
+    return () => end.abort()
+  }, [host, version])
+  return trace
 }
 
 /** The frame that is shown, and those just before it. */

@@ -1,6 +1,6 @@
 /** The event history, newest first. Clicking an event seeks to it. */
 import type { VNode } from 'preact'
-import { timeOfDay } from '../../../lib/trace/wording.ts'
+import { clockTime } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'
 import { Card, Status } from './parts.tsx'
 import type { Playback } from './playback.ts'
@@ -14,7 +14,7 @@ export function Story({ playback, frame }: { readonly playback: Playback; readon
           <li key={`${atMs} ${text}`} class={atMs > frame.atMs ? 'future' : ''}>
             <button onClick={() => playback.seek({ atMs, tone, text })}>
               <Status tone={tone} text={text} />
-              <time>{timeOfDay(atMs)}</time>
+              <time>{clockTime(atMs)}</time>
             </button>
           </li>
         ))}

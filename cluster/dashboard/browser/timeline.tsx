@@ -1,11 +1,13 @@
 /** The panel of the player. */
 import type { VNode } from 'preact'
-import { useEffect } from 'preact/hooks'
+import { useContext, useEffect } from 'preact/hooks'
 import { Player } from '../../../lib/trace/browser/player.tsx'
+import { HostContext } from './host.ts'
 import { Card } from './parts.tsx'
 import type { Playback } from './playback.ts'
 
 export function Timeline({ playback: { player, toggle } }: { readonly playback: Playback }): VNode {
+  const { isSimulated } = useContext(HostContext)
   const isAtStep = Number.isInteger(player.index)
   useEffect(() => {
     if (isAtStep) document.getElementById('timeline')?.scrollIntoView()
@@ -14,7 +16,11 @@ export function Timeline({ playback: { player, toggle } }: { readonly playback: 
     <Card
       id="timeline"
       title="Timeline"
-      hint="Elections are recorded even while this page is closed"
+      hint={
+        isSimulated
+          ? 'Select a failover to go through its election, message by message'
+          : 'Elections are recorded even while this page is closed'
+      }
       tools={<button onClick={toggle}>{player.isFollowing ? 'Freeze' : 'Go live'}</button>}
     >
       <Player player={player} />

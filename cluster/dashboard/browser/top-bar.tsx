@@ -1,7 +1,6 @@
 /** The sticky header: quorum status, the linearizability indicator and global actions. */
-import type { VNode } from 'preact'
-import { timeOfDay } from '../../../lib/trace/wording.ts'
-import { quorumPhrase, verdictPhrase } from '../phrases.ts'
+import type { ComponentChildren, VNode } from 'preact'
+import { clockTime, quorumPhrase, verdictPhrase } from '../phrases.ts'
 import type { Frame, Hello } from '../protocol.ts'
 import type { Send } from './actions.tsx'
 import { Status } from './parts.tsx'
@@ -15,6 +14,8 @@ export function TopBar(props: {
   readonly frame: Frame
   readonly playback: Playback
   readonly send: Send
+  readonly hasTour: boolean
+  readonly children: ComponentChildren
   readonly show: (guide: 'tour' | 'keys') => void
 }): VNode {
   const { hello, frame, playback, send, show } = props
@@ -40,7 +41,7 @@ export function TopBar(props: {
         </p>
       )}
       <nav>
-        {hello.store === 'skedia' && (
+        {props.hasTour && (
           <button class="quiet" onClick={() => show('tour')}>
             Take the tour
           </button>
@@ -60,10 +61,11 @@ export function TopBar(props: {
           </button>
         ) : (
           <button class="primary" onClick={playback.goLive}>
-            {timeOfDay(playback.player.step?.atMs ?? frame.atMs)} · back to live
+            {clockTime(playback.player.step?.atMs ?? frame.atMs)} · back to live
           </button>
         )}
       </nav>
+      {props.children}
     </header>
   )
 }

@@ -5,6 +5,7 @@ import { duration } from '../../../lib/trace/wording.ts'
 import { failoverCost, hasFault } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'
 import { useKeys } from '../../../lib/trace/browser/keys.ts'
+import { GuideCard } from './guide-card.tsx'
 
 interface Step {
   /** The id of the element that the step is about. */
@@ -78,31 +79,29 @@ export function Tour(props: {
     waitedAt.current = isWaiting ? index : null
     if (isWaiting && step.about === 'store' && frame.leader !== null) props.select(frame.leader)
   }, [index, isWaiting, frame.leader])
-  useLayoutEffect(() => {
-    const element = document.getElementById(step.about)
-    element?.toggleAttribute('data-toured', true)
-    element?.scrollIntoView({ block: 'nearest' })
-    return () => element?.removeAttribute('data-toured')
-  }, [step])
+  const buttons = (
+    <>
+      <button class="quiet" onClick={onClose}>
+        Skip
+      </button>
+      <button disabled={index === 0} onClick={back}>
+        Back
+      </button>
+      <button class="primary" disabled={isWaiting} onClick={next}>
+        {isWaiting ? 'Your turn' : isLast ? 'Done' : 'Next'}
+      </button>
+    </>
+  )
   return (
-    <aside class="tour card" aria-label="Tour" aria-live="polite">
-      <progress aria-label="Progress" max={steps.length} value={index + 1} />
-      <h2>{step.title}</h2>
+    <GuideCard
+      label="Tour"
+      index={index}
+      count={steps.length}
+      about={step.about}
+      title={step.title}
+      buttons={buttons}
+    >
       <p>{step.text(frame)}</p>
-      <footer>
-        <span class="hint">
-          {index + 1} of {steps.length}
-        </span>
-        <button class="quiet" onClick={onClose}>
-          Skip
-        </button>
-        <button disabled={index === 0} onClick={back}>
-          Back
-        </button>
-        <button class="primary" disabled={isWaiting} onClick={next}>
-          {isWaiting ? 'Your turn' : isLast ? 'Done' : 'Next'}
-        </button>
-      </footer>
-    </aside>
+    </GuideCard>
   )
 }

@@ -24,6 +24,10 @@ export async function launchPage(executablePath = findChromium()): Promise<OpenP
   if (executablePath === undefined) throw new Error(`Chromium is at none of ${candidates.join(', ')}`)
   const args = [
     '--disable-gpu',
+    '--disable-quic',
+    '--disable-background-networking',
+    '--disable-component-update',
+    '--disable-sync',
     '--no-proxy-server',
     '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
   ]

@@ -71,7 +71,9 @@ export function usePlayer(trace: Trace, nowMs?: number): PlayerState {
     return hasPods(scene) ? { step: steps[0] } : {}
   })
   const whole = padded(scene.known, 0.01)
-  const view = position.view ?? (nowMs === undefined ? whole : { startMs: nowMs - liveSpanMs, endMs: nowMs })
+  const view =
+    position.view ??
+    (nowMs === undefined ? whole : { startMs: Math.max(0, nowMs - liveSpanMs), endMs: nowMs })
   const index = position.step
     ? indexOf(steps, position.step)
     : nowMs === undefined
