@@ -41,6 +41,12 @@ export const catalog: readonly SubcommandEntry[] = [
     load: async () => (await import('./commands/dashboard.ts')).dashboard,
   },
   {
+    name: 'playground',
+    group: 'Inspect',
+    summary: 'write one HTML file that runs a simulated cluster in a browser',
+    load: async () => (await import('./commands/playground.ts')).playground,
+  },
+  {
     name: 'top',
     group: 'Inspect',
     summary: 'watch members, failovers and events in the terminal',

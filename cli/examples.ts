@@ -50,6 +50,8 @@ export const examples: readonly (readonly [line: string, meaning: string])[] = [
   ['skedia member replace m3', 'rebuild a wiped or corrupt member'],
   ['skedia node remove n2', 'drain n2 and remove it'],
   ['skedia pause leader', 'freeze the leader with its sockets open'],
+  ['skedia playground', 'write playground.html, and open it in your browser'],
+  ['skedia playground site/index.html', 'write a page that any static host can serve'],
   ['skedia profile leader --tool flame', 'record a flame graph of the store leader under load'],
   ['skedia profile a1 --tool doctor --no-load --time 1m', 'diagnose an apiserver under your own workload'],
   ['skedia proxy --kubeconfig node.conf --hostname-override node-1', 'program the Service rules of one node'],

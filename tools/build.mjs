@@ -4,7 +4,9 @@
  *
  *     modules   one JavaScript file for each source file, for tests and tools
  *     bundle    what the `skedia` command and the package's exports run
- *     package   the type declarations
+ *     package   the type declarations and the playground
+ *
+ * The stage `playground` builds only the playground, which `skedia playground` needs in a clone.
  */
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
@@ -14,6 +16,7 @@ import { bundle } from './bundle.mjs'
 import { writeDeclarations } from './declarations.mjs'
 import { writeDescriptions } from './descriptions.mjs'
 import { readRewritten } from './object-spread.mjs'
+import { writePlayground } from './playground.mjs'
 import { reportPageModule, reportPagePath } from './report-page.mjs'
 
 /** A change to one of these can change any output. */
@@ -29,6 +32,8 @@ export async function build(root, stage) {
   const config = JSON.parse(readFileSync(join(root, 'tsconfig.json'), 'utf8'))
   const paths = ['tsconfig.json', 'package.json', 'package-lock.json', ...config.include.flatMap((name) => [...walk(root, name)])]
   const shipped = paths.filter((path) => settings.test(path) || !testOnly.test(path))
+  if (stage === 'playground' || stage === 'package') await update(root, 'playground', shipped, () => writePlayground(root))
+  if (stage === 'playground') return
   await update(root, 'modules', paths, async (changed) => {
     const outdated = changed.some((path) => settings.test(path)) ? new Set([...changed, ...paths]) : changed
     await Promise.all([...outdated].map((path) => compile(root, path, config)))

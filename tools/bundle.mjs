@@ -113,7 +113,7 @@ function bundlePage(root, outdir) {
 }
 
 /** The sorted directories of all bundled packages. */
-function packagesIn(inputs) {
+export function packagesIn(inputs) {
   const found = new Set()
   for (const path of Object.keys(inputs)) {
     const match = /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(path)
@@ -122,7 +122,7 @@ function packagesIn(inputs) {
   return [...found].sort()
 }
 
-function licences(root, packages) {
+export function licences(root, packages) {
   const texts = packages.map((directory) => {
     const { name, version, license } = JSON.parse(readFileSync(join(root, directory, 'package.json'), 'utf8'))
     const file = readdirSync(join(root, directory)).find((entry) => /^(licen[cs]e|copying)/i.test(entry))

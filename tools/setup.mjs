@@ -4,7 +4,8 @@
  *
  *     node tools/setup.mjs             dependencies, and the build up to the bundle
  *     node tools/setup.mjs --modules   stops before the bundle (see build.mjs)
- *     node tools/setup.mjs --package   also the type declarations
+ *     node tools/setup.mjs --package   also the type declarations and the playground
+ *     node tools/setup.mjs --playground   only the playground, after an earlier build
  *     node tools/setup.mjs --system    also the packages for running containers
  *     node tools/setup.mjs --tests     also the packages for tests and benchmarks
  */
@@ -23,7 +24,8 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)))
 
 /** Needed only by tests and benchmarks. Their services are neither started nor enabled. */
 const testPackages = [
-  { program: 'chromium', package: 'chromium', why: 'for the dashboard tests' },
+  { program: 'chromium', package: 'chromium', why: 'for the dashboard and playground tests' },
+  { program: 'firefox-esr', package: 'firefox-esr', why: 'for the playground tests' },
   { program: 'etcd', package: 'etcd-server', why: 'for comparisons with the store' },
   { program: 'etcdctl', package: 'etcd-client', why: 'for the etcd API tests' },
   { program: 'redis-cli', package: 'redis-tools', why: 'for the tutorial on applications' },
@@ -157,7 +159,7 @@ checkNodeVersion()
 installDependencies()
 // Imported here, because esbuild does not exist before the first `npm ci`.
 const { build } = await import('./build.mjs')
-await build(root, ['modules', 'package'].find(has) ?? 'bundle').catch((error) => fail(`the build failed: ${error.message}`))
+await build(root, ['modules', 'package', 'playground'].find(has) ?? 'bundle').catch((error) => fail(`the build failed: ${error.message}`))
 
 const built = (path) => import(pathToFileURL(join(root, 'dist', path)))
 const { hasProgram, missingPrograms } = await built('lib/platform/host/programs.js')

@@ -20,6 +20,7 @@ import { codeOf } from '../../lib/platform/assert.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { checkHistoryFile, type HistoryFlags } from '../faults/history-check.ts'
 import { modelNames } from '../faults/history-models.ts'
+import { isPlaygroundRun, replayPlaygroundRun } from '../faults/playground-replay.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
 import type { Subcommand } from '../subcommand.ts'
 
@@ -31,7 +32,11 @@ interface ReplayFlags extends Omit<HistoryFlags, 'model'> {
 export const replay: Subcommand = {
   define: (command, choose) => {
     command
-      .argument('[path]', 'a saved run, a history file, or the directory of a Jepsen run', 'runs/latest')
+      .argument(
+        '[path]',
+        'a saved run, a run of the playground, a history file, or the directory of a Jepsen run',
+        'runs/latest',
+      )
       .option('--model <name>', `for a history file: the path of a module, or one of ${modelNames}`)
       .option('--initial <value>', 'the initial value of the registers or counters, in EDN or JSON')
       .addOption(
@@ -55,6 +60,7 @@ async function runReplay(shell: Shell, path: string, flags: ReplayFlags): Promis
   if (model !== undefined) return checkHistoryFile(shell, path, { ...flags, model })
   if ((flags.initial ?? flags.keys ?? flags.ignore) !== undefined)
     throw new CliError({ code: 'E_USAGE', message: '--initial, --keys and --ignore need --model' })
+  if (isPlaygroundRun(files, path)) return replayPlaygroundRun(shell, files, path, flags)
   try {
     const kept = readRun(files, path)
     const { run, note } = await replayRun(kept, { onStart: installFatalHandlers })

@@ -36,7 +36,7 @@ import {
   type WrittenSchedule,
 } from '../../lib/faults/fault.ts'
 import { parseScenario, runScenario, scenarioOf } from '../../harness/sim/index.ts'
-import { storeKinds, storeTriggers } from '../../harness/sim/scenarios/profiles.ts'
+import { staleReadLoad, storeKinds, storeTriggers } from '../../harness/sim/scenarios/profiles.ts'
 import { memberNames } from '../../harness/sim/scenarios/scenario.ts'
 import { isSimulated } from '../../harness/sim/faults/sim-target.ts'
 
@@ -151,15 +151,6 @@ export interface SimulateOptions {
   /** An additional client. Any error that it throws is a violation. */
   readonly task?: (context: TaskContext) => Promise<void>
 }
-
-/** A light load on registers, so that a failing property shrinks quickly. */
-const staleReadLoad = {
-  clients: 1,
-  pauseMs: 15,
-  traffic: ['registers'],
-  extraClients: undefined,
-  burstMs: undefined,
-} as const
 
 /**
  * Runs the store under a schedule with clients, oracles and checkers. Equal arguments give equal runs.

@@ -18,7 +18,8 @@ import { E2eCluster, testTimeoutMs } from './cluster.ts'
 
 t.setTimeout(2 * testTimeoutMs)
 
-const tarballBytesMax = 3_000_000
+/** The playground is 1.2 MB of this. */
+const tarballBytesMax = 4_200_000
 const compiler = resolve('node_modules/typescript7/bin/tsc')
 const directory = mkdtempSync(`${tmpdir()}/skedia-package-`)
 const cluster = new E2eCluster('package', 28_900)
@@ -60,6 +61,11 @@ t.test('the package is packed and installed', async (t) => {
     rmSync(`${directory}/node_modules/${name}`, { recursive: true, force: true })
     symlinkSync(resolve('node_modules', name), `${directory}/node_modules/${name}`)
   }
+})
+
+t.test('the package contains the playground', async (t) => {
+  await run('npx', '--no', '--', 'skedia', 'playground')
+  t.match(readFileSync(`${directory}/playground.html`, 'utf8'), '<script id="worker"')
 })
 
 t.test('the programs that were written for earlier releases compile and pass', async (t) => {

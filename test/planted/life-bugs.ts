@@ -45,7 +45,7 @@ export const claimBugs: readonly Patch[] = [
   {
     name: 'the-tolerance-ignores-a-firewall',
     file: 'store/startup/member-detail.ts',
-    find: 'silentPeers: probes.poll(),',
+    find: 'silentPeers: probes?.poll(),',
     replace: '',
   },
   {

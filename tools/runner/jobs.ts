@@ -34,6 +34,8 @@ const slowTests = new Set([
   'controllers/garbage-collector/unseen-dependents.test.ts',
   'controllers/manager.test.ts',
   'cluster/dashboard/page.test.ts',
+  'harness/playground/injected-faults.test.ts',
+  'harness/playground/time-machine.test.ts',
   'harness/real/application/application-run.test.ts',
   'harness/real/application/held.test.ts',
   'harness/real/application/known-verdicts.test.ts',
@@ -143,7 +145,7 @@ function changedPaths(): readonly string[] {
 const quietTests = /^test\/e2e\/(overload|starved)\./
 /** These share no ports or addresses with other tests. */
 const independentTests =
-  /^(cluster\/library|harness\/(checkers|controller-test|report|sim)|test\/(containerd|planted|power-cuts|tlc))\//
+  /^(cluster\/library|harness\/(checkers|controller-test|playground|report|sim)|test\/(containerd|planted|power-cuts|tlc))\//
 /** These take about half an hour each. They start early, so that no core is idle at the end. */
 const longTests = /\/(controller-test|planted|progress\/matrix)\.nightly\./
 

@@ -42,9 +42,10 @@ export interface SimParts {
 }
 
 /** The process that a fault hits, and its surroundings. */
-interface Site extends SimParts {
+export interface FaultSite extends Omit<SimParts, 'simulation'> {
+  readonly simulation: Pick<Simulation, 'world'> & { readonly slots: ReadonlyMap<string, unknown> }
   readonly overrides: Overrides
-  readonly slot: Slot
+  readonly slot: Pick<Slot, 'name' | 'machine' | 'isAlive' | 'takeDown' | 'pause'>
 }
 
 /** Undoes a fault. Undefined if the fault hit nothing. */
@@ -77,7 +78,7 @@ function simTarget(parts: SimParts): Target {
     inject: async (fault) => {
       if (!isAppliedBy('simulation', fault)) throw new UnsupportedFault('the simulation', fault)
       const slot = simulation.slots.get(fault.target)
-      const remove = slot && apply(fault.kind, fault, { ...parts, overrides, slot })
+      const remove = slot && applyFault(fault.kind, fault, { ...parts, overrides, slot })
       return remove && (async () => remove())
     },
   }
@@ -87,11 +88,17 @@ export function isSimulated(fault: FaultEffect): boolean {
   return isAppliedBy('simulation', fault)
 }
 
-function apply<K extends KindOf<'simulation'>>(kind: K, fault: FaultEffect<K>, site: Site): Removal {
+export function applyFault<K extends KindOf<'simulation'>>(
+  kind: K,
+  fault: FaultEffect<K>,
+  site: FaultSite,
+): Removal {
   return injectors[kind](fault, site)
 }
 
-const injectors: { readonly [K in KindOf<'simulation'>]: (fault: FaultEffect<K>, site: Site) => Removal } = {
+const injectors: {
+  readonly [K in KindOf<'simulation'>]: (fault: FaultEffect<K>, site: FaultSite) => Removal
+} = {
   kill: (_, { slot }) => slot.takeDown('kill'),
   stop: (_, { slot }) => slot.takeDown('stop'),
   'power-cut': (_, { slot }) => slot.takeDown('power-cut'),
@@ -135,7 +142,7 @@ const injectors: { readonly [K in KindOf<'simulation'>]: (fault: FaultEffect<K>,
   'move-member': (_, { slot, operator }) => lasting(operator?.moveMember?.(slot.name)),
 }
 
-function impairLinks(fault: FaultEffect, site: Site): Removal {
+function impairLinks(fault: FaultEffect, site: FaultSite): Removal {
   const scope = { members: site.store?.names ?? [], hosts: [...site.simulation.slots.keys()] }
   return together(
     linksOf({ ...fault, target: site.slot.name }, scope).map((link) => impairLink(fault, link, site)),
@@ -146,7 +153,11 @@ function impairLinks(fault: FaultEffect, site: Site): Removal {
  * Between members, faults affect Raft frames. On other links TCP turns loss into delay, and a cut into a
  * stall.
  */
-function impairLink(fault: FaultEffect, [from, to]: Link, { simulation, store, overrides }: Site): Removal {
+function impairLink(
+  fault: FaultEffect,
+  [from, to]: Link,
+  { simulation, store, overrides }: FaultSite,
+): Removal {
   const { links } = simulation.world.network
   const stream = links.faults(from, to)
   const frames = store?.members.has(to) ? store.members.get(from)?.frameFaultsTo(to) : undefined
@@ -163,13 +174,13 @@ function impairLink(fault: FaultEffect, [from, to]: Link, { simulation, store, o
   ])
 }
 
-function resetConnections({ simulation, slot }: Site): Removal {
+function resetConnections({ simulation, slot }: FaultSite): Removal {
   for (const other of ['outside', ...simulation.slots.keys()])
     simulation.world.network.resetBetween(slot.name, other)
   return lasting(slot.isAlive)
 }
 
-function fillDisk({ slot, store, overrides }: Site): Removal {
+function fillDisk({ slot, store, overrides }: FaultSite): Removal {
   const { faults } = slot.machine.disk
   const notifyBackend = (): void => store?.members.get(slot.name)?.backend?.setFull(faults.freeBytes === 0)
   const undo = overrides.set(faults, 'freeBytes', 0)

@@ -225,3 +225,12 @@ const turns = { store: [everything, elections, recovery, membership], plane: [pl
 export function profileOf(scope: Scope, seed: bigint): Profile {
   return defined(turns[scope].at(Number(seed % BigInt(turns[scope].length))), 'a profile')
 }
+
+/** A light load on registers, so that a failing property shrinks quickly. */
+export const staleReadLoad = {
+  clients: 1,
+  pauseMs: 15,
+  traffic: ['registers'],
+  extraClients: undefined,
+  burstMs: undefined,
+} as const
