@@ -11,13 +11,19 @@ import { createCa, issueCertificate } from '../lib/platform/node/certificates.ts
 import type { Component, Platform } from '../lib/platform/platform.ts'
 import { startScheduler } from '../scheduler/index.ts'
 
-/** Without kubelets, these would remove the Nodes' pods that a test creates by hand. */
+/**
+ * These controllers must not run without kubelets. They would delete the pods on the Nodes that a test
+ * creates by hand.
+ */
 const nodeControllers = ['node-lifecycle', 'taint-eviction', 'pod-garbage-collector']
 const loopback = '127.0.0.1'
 const pollMs = 10
 const startTimeoutMs = 300_000
 
-/** envtest keeps the key of its CA to itself, so the additions get their certificates from a second one. */
+/**
+ * Starts the apiserver with the additional components. envtest does not reveal the key of its CA, so these
+ * components get their certificates from a second CA.
+ */
 export async function startWithAdditions(
   platform: Platform,
   config: ApiserverConfig,

@@ -131,7 +131,8 @@ function report(shell: Shell, error: unknown): number {
     isJson ? fix : { ...fix, command: withProgram(fix.command, shell.program) },
   )
   const shown = new CliError({ code, message, found, exitCode, fixes: pasteable })
-  // The error's code names only the failed work, such as E_BACKUP, so a full disk gets a field of its own.
+  // The error's code names only the operation that failed, such as E_BACKUP, so a full disk is reported in a
+  // separate field.
   const cause = isDiskFull(error) && { isDiskFull: true }
   if (isJson) shell.stdout.write(`${JSON.stringify({ ...errorObject(shown), ...cause })}\n`)
   else shell.stderr.write(adaptAdviceText(formatError(shown), shell.program))

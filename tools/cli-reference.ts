@@ -3,7 +3,10 @@ import type { Command } from 'commander'
 import { catalog } from '../cli/catalog.ts'
 import { commandOf } from '../cli/command-line.ts'
 
-/** A parameter that this many commands have is described at the top, and any other at its first use. */
+/**
+ * A parameter that at least this many commands share is described at the top of the page. Any other parameter
+ * is described at its first use.
+ */
 const sharedMin = 5
 
 /** An argument or an option. */
@@ -69,7 +72,7 @@ function describeParameters(parameters: readonly Parameter[]): string {
   return ['```text', ...lines, '```'].join('\n')
 }
 
-/** Most of their flags are documented by Kubernetes and etcd, so the page only says which ones exist. */
+/** Lists the components' flags without describing them, because Kubernetes and etcd document most of them. */
 function componentsSection(components: readonly Command[]): string {
   const common = [...new Set(components.flatMap(flagsOf))].filter((flag) =>
     components.every((command) => flagsOf(command).includes(flag)),

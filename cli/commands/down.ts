@@ -57,7 +57,10 @@ async function runDown(shell: Shell, flags: DownFlags): Promise<number> {
   return exitCodes.ok
 }
 
-/** Returns whether the flags selected a directory that a refused `up` had left. */
+/**
+ * Removes the selected directories that a refused `skedia up` has left behind. Returns true if there were
+ * any.
+ */
 function removeUnused(platform: Platform, shell: Shell, flags: DownFlags): boolean {
   const { files } = platform
   const home = stateHome(shell, files)

@@ -48,7 +48,8 @@ function writePrograms(shell: Shell, dir: string, flags: Flags): number {
   const assetsDir = dir.startsWith('/') ? dir : `${shell.cwd}/${dir}`
   files.makeDirectory(assetsDir)
   const script = (command: string) => `#!/bin/sh\nexec ${command} "$@"\n`
-  // envtest discards the output of its programs, so an error also goes to the test that has started them.
+  // envtest discards the output of the programs that it starts, so this wrapper also writes errors to the
+  // stderr of the test.
   const loudScript = (command: string) =>
     script(command).replace(
       'exec',

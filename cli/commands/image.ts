@@ -87,7 +87,10 @@ async function runImport(shell: Shell, flags: ImageFlags, names: readonly string
   return reportLoaded(shell, flags, images)
 }
 
-/** Only Linux runs containers. Elsewhere, a script that loads its images must still be able to go on. */
+/**
+ * Returns true on Linux, the only system that runs containers. Elsewhere it prints a note instead of failing,
+ * so that a script which loads images can continue.
+ */
 function needsImages(shell: Shell, flags: ImageFlags): boolean {
   if (shell.platform.startsWith('linux ')) return true
   shell.stderr.write(' · nothing was loaded: pods are simulated on this system, and need no image\n')

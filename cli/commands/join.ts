@@ -35,7 +35,8 @@ export const join: Subcommand = {
     up.define(command, (runUp) =>
       choose(async (shell) => {
         const given = command.opts<JoinFlags>()
-        // A detached supervisor gets these arguments, and must not show the token in the process list.
+        // Remove the token from the arguments. A detached supervisor receives them, and would show the token
+        // in the process list.
         const own = [command.args[0], '--token', given.token, `--token=${given.token}`]
         const upShell = { ...shell, args: ['up', ...shell.args.slice(1).filter((arg) => !own.includes(arg))] }
         const { config, token } = given

@@ -39,7 +39,10 @@ import {
 } from './profile-session.ts'
 
 const hottestCount = 10
-/** Below this many requests a second, the costs of an idle process are not divided by its requests. */
+/**
+ * Below this many requests a second, a process counts as idle, and its costs are reported per second instead
+ * of per request.
+ */
 const requestRateMin = 10
 const progressIntervalMs = 2_000
 
@@ -197,7 +200,8 @@ async function record(
     })
     const operations = load?.counts.completed ?? 0
     const seconds = durationMs / 1000
-    // A follower or a controller works for the load without serving its requests.
+    // A follower or a controller does work for the load's operations without serving their requests, so its
+    // costs are reported per operation.
     if (2 * requests < operations) return { recording, work: { count: operations, unit: 'operation' } }
     const isServing = operations > 0 || requests >= requestRateMin * seconds
     return {

@@ -56,7 +56,7 @@ export const rotate: Subcommand = {
 async function runRotate(shell: Shell, target: Target, flags: RotateFlags): Promise<number> {
   const { platform, found } = openCluster(shell, flags)
   requireControl(platform, found).close()
-  // The supervisor of a worker explains its refusal.
+  // A worker cannot rotate keys. Send the request anyway, so that its supervisor explains the refusal.
   if (isWorker(found.cluster)) return operate(shell, flags, { operation: 'rotate', target })
   const users = await withApi(platform, found, findKeyUsers).catch((cause: unknown) => {
     const fixes = [{ command: 'skedia status' }]

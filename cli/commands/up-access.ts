@@ -51,7 +51,8 @@ function maintainCopy(
   let last: { readonly content: string; readonly copy: ClientCopy | undefined } | undefined
   const update = (): ClientCopy | undefined => {
     try {
-      // One change causes several events, and writing as the user blocks the load balancer.
+      // Write only if the content has changed. One change causes several file events, and each write as the
+      // user blocks this process, which also runs the load balancer.
       const content = JSON.stringify(readClientFiles(files, found.dir))
       if (last?.content !== content) last = { content, copy: writeClientCopy(shell, files, found) }
       return last.copy

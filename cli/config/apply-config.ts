@@ -72,7 +72,8 @@ export async function applyConfig<Flags extends OptionValues>(
       ),
     )
     const role = joiningRole ?? existing?.machine?.role
-    // A backup in the file is the content of a new cluster, and must not replace that of an old one.
+    // The key `restore` only gives a new cluster its initial content. It must not replace the data of an
+    // existing cluster.
     const applies = (key: string): boolean =>
       !(role && clusterWideKeys.includes(key)) &&
       !(role === 'worker' && controlPlaneKey.test(key)) &&
@@ -106,7 +107,10 @@ export async function applyConfig<Flags extends OptionValues>(
   }
 }
 
-/** A flag on the command line replaces its key, even if it is repeatable. */
+/**
+ * Merges the file's options with the command line. A flag on the command line replaces the file's value, even
+ * if the flag is repeatable.
+ */
 function merge<Flags extends OptionValues>(
   shell: Shell,
   up: Subcommand,
@@ -132,7 +136,11 @@ function clusterAt({ files }: Platform, dir: string): Partial<ClusterFile> | und
   }
 }
 
-/** On several machines, each takes the entry with its own address. @throws ConfigError */
+/**
+ * Selects the file's node entries for this machine. In a cluster of several machines, that is the entry with
+ * this machine's address.
+ * @throws ConfigError
+ */
 async function nodesOf(
   platform: Platform,
   entries: readonly NodeEntry[],

@@ -96,7 +96,7 @@ export function checkOwnPorts(
   }
 }
 
-/** Reads the apiserver's policies and keys as it would. @throws CliError */
+/** Validates the apiserver's policy and key files by reading them as the apiserver does. @throws CliError */
 export async function checkApiserverArgs(args: readonly string[]): Promise<void> {
   const { defineFlags, readPolicies } = await import('../../apiserver/main.ts')
   const command = parserOf({ define: defineFlags })

@@ -65,7 +65,7 @@ function parseLabels(at: string, value: unknown): Readonly<Record<string, string
   return Object.fromEntries(entries)
 }
 
-/** Accepts kubectl's form and the API's, and returns the former. */
+/** Parses a taint that is written as for kubectl or as an API object. Returns it as `key=value:effect`. */
 function parseTaint(at: string, item: unknown): string {
   const fields = typeof item === 'string' ? undefined : mappingAt(at, item, ['key', 'value', 'effect'])
   const field = (name: string) => textAt(`${at}.${name}`, fields?.[name] ?? '')

@@ -21,7 +21,11 @@ export function mappingAt(at: string, value: unknown, known?: readonly string[])
   return value
 }
 
-/** YAML reads `1.10`, `007` and `no` as other things, so they are not converted back. @throws ConfigError */
+/**
+ * Requires a string. Other values are not converted to strings, because YAML has already lost the spelling of
+ * `1.10`, `007` and `no`.
+ * @throws ConfigError
+ */
 export function textAt(at: string, value: unknown): string {
   if (typeof value === 'string') return value
   if (value === null) throw new ConfigError(`${at} has no value`)

@@ -62,7 +62,7 @@ export function renderFindings(findings: readonly Finding[]): string {
   return renderTable(rows, ' ')
 }
 
-/** Has a finding only on the few hosts without a binary. */
+/** Returns a finding only if LevelDB cannot be loaded, as on the few hosts that have no prebuilt binary. */
 function checkLevel(): readonly Finding[] {
   try {
     loadLevel()

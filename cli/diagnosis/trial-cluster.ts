@@ -17,7 +17,7 @@ import type { Finding } from './machine-checks.ts'
 interface TrialOptions {
   /** An image to pull. Without one, nothing outside this machine is contacted. */
   readonly image?: string | undefined
-  /** For each step. */
+  /** The timeout of each step. */
   readonly timeoutSeconds: number
 }
 

@@ -98,7 +98,7 @@ function runningApi(platform: Platform, found: FoundCluster, flags: TargetFlags)
     families: apiFamilies.filter((family) => chosen.includes(family)),
     flagsText: `${nameFlag(found)} --target api`,
     open: async () => {
-      // Loaded on demand, because they need all kinds of the API.
+      // These modules are loaded on demand, because they import the whole catalog of API kinds.
       const { openRunningApi } = await import('../../harness/real/running-api.ts')
       const { runApiCheck } = await import('../../harness/real/api-check.ts')
       const subject = await openRunningApi(platform, found)

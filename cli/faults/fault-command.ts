@@ -39,7 +39,7 @@ interface FaultFlags extends TargetFlags {
   readonly from?: readonly (readonly string[])[]
 }
 
-/** What has happened to a target, by its kind. */
+/** The text that reports a completed fault, for each kind of target. */
 type DoneTexts = Partial<Record<Acted['kind'], string>> & { readonly other: string }
 
 const powerLost = {
@@ -83,7 +83,7 @@ interface FaultRun {
   readonly flags: FaultFlags
 }
 
-/** The processes that a fault will hit, and the nodes whose pods it will make move. */
+/** The processes that a fault will hit, and the nodes whose pods will have to move because of it. */
 interface Reach {
   readonly processes: readonly string[]
   readonly nodes: readonly string[]
@@ -186,7 +186,10 @@ async function actOnAll(
   return all.filter((one) => one.changed || !all.some(({ name, changed }) => changed && name === one.name))
 }
 
-/** For several hosts, or a supervisor up to 0.7.0. If one target is refused, the others are undone. */
+/**
+ * Applies the action with one request for each target, as several hosts or a supervisor up to 0.7.0 require.
+ * If one request is refused, the faults of the other targets are undone.
+ */
 async function actOnEach(control: ControlClient, action: FaultAction, targets: readonly string[]) {
   const results = await Promise.allSettled(targets.map((target) => control.act(action, target)))
   const all = results.filter((result) => result.status === 'fulfilled').map((result) => result.value)
@@ -286,8 +289,9 @@ async function measure(
 }
 
 /**
- * The work to measure: what the fault hits and another process can take over. There is none unless an
- * apiserver and a controller-manager survive, which the probe needs to work and to delete its namespace.
+ * Returns the kinds of work to measure: those that the fault interrupts and that another process can take
+ * over. Nothing is measured unless an apiserver and a controller-manager survive, because the probe needs
+ * both to run and to delete its namespace.
  */
 function workOf({ processes }: ClusterStatus, reach: Reach) {
   const working = processes.filter(({ ready }) => ready)

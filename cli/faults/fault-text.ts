@@ -17,7 +17,10 @@ export type FaultResult = Partial<FaultReport> & {
 
 type Leaders = Pick<ClusterStatus, 'members' | 'processes' | 'leader'>
 
-/** When each kind of the target's work resumed, in order of time. Null if it did not. */
+/**
+ * Returns the time at which each kind of work resumed, in ascending order. The time is null if the work did
+ * not resume.
+ */
 function eventsOf({ acted, failoverMs, apiFailoverMs, resumedMs, processes = [acted.name] }: FaultResult) {
   const times = { write: apiFailoverMs, ...resumedMs }
   return [

@@ -110,7 +110,11 @@ async function checkFile(
   })
 }
 
-/** A model of the user's own may understand what a built-in model would misread. @throws CliError */
+/**
+ * Refuses a history that a built-in model would misread. A user's own model is exempt, because it may
+ * understand such a history.
+ * @throws CliError
+ */
 function refuseDoubts(path: string, file: HistoryFile, flags: HistoryFlags, model: AnyModel): void {
   if (!isFromCatalog(model)) return
   const fix = (change: Partial<HistoryFlags>, why: string): Fix => ({

@@ -35,7 +35,7 @@ export function overlaps(one: string, other: string): boolean {
   return a.first < b.first + sizeOfBlock(b) && b.first < a.first + sizeOfBlock(a)
 }
 
-/** The /24 with this number. */
+/** Returns the /24 subnet of `cidr` that has this number, counting from 0. */
 export function subnetOf(cidr: string, number: number): string {
   const { first } = defined(parseIpBlock(cidr), `the range ${cidr}`)
   return `${formatIpAddress({ family: 'IPv4', value: first + BigInt(number * 256) })}/24`

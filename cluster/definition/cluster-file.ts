@@ -81,7 +81,7 @@ export interface ClusterShape {
   /** 0 with an external etcd. */
   readonly members: number
   readonly apiservers: number
-  /** Of the controller-manager and of the scheduler, on a single machine. Default 2. */
+  /** The number of controller-managers, and also of schedulers, on a single machine. Default 2. */
   readonly replicas?: number | undefined
   readonly nodes: number
   readonly fakeNodes: number
@@ -122,7 +122,10 @@ export interface MachineRecord {
   readonly address: string
   /** SHA-256 of the secret with which the machine authenticates to the others. */
   readonly secretDigest: string
-  /** After a rotation, the digests that are accepted instead. `secretDigest` still identifies the machine. */
+  /**
+   * After a rotation, the digests that are accepted in place of `secretDigest`, which still identifies the
+   * machine.
+   */
   readonly acceptedDigests?: readonly string[] | undefined
   /** The version of the registry that added the machine. */
   readonly sinceVersion: number
@@ -148,7 +151,7 @@ export interface Registry {
   readonly tokens?: readonly TokenRecord[] | undefined
   /** The certificate groups of removed machines. */
   readonly revokedGroups?: readonly string[] | undefined
-  /** While keys are being replaced. */
+  /** The key rotation that is in progress, if there is one. */
   readonly rotation?: RotationGoal | undefined
 }
 
@@ -168,7 +171,7 @@ export interface NodeIdentity {
 export type ExtraArg = string | { readonly flag: string; readonly file: string }
 export type ExtraArgs = Readonly<Partial<Record<ProcessKind, readonly ExtraArg[]>>>
 
-/** What `skedia up` remembers of its flags and its configuration file. */
+/** The settings from the flags and the configuration file of `skedia up` that persist across restarts. */
 export interface ClusterSettings {
   readonly kubernetesVersion: KubernetesVersion
   /** The user chose the version, so the components behave exactly like that release. */
@@ -252,7 +255,7 @@ export type ClusterFile = CommonFields &
     | (Joined<'worker'> & Without<'token' | 'etcd' | 'membership' | 'backups'>)
   )
 
-/** Any combination of fields. */
+/** A cluster definition that may have any combination of the dependent fields, including invalid ones. */
 export type ClusterDraft = CommonFields & {
   readonly [Name in keyof DependentFields]?: DependentFields[Name] | undefined
 }
@@ -306,7 +309,7 @@ export function settingsOf(from: ClusterSettings): ClusterSettings {
   }
 }
 
-/** A worker does not know the store's token. */
+/** Returns the store's token. Do not call this on a worker, which does not know the token. */
 export function storeTokenOf({ token }: ClusterFile): string {
   return defined(token, "the store's token")
 }
@@ -322,7 +325,10 @@ export function clusterPaths(dir: string) {
     kubeconfig: `${dir}/kubeconfig`,
     pki: `${dir}/pki`,
     data: `${dir}/data`,
-    /** Where a new store is prepared. Inside `data`, which may be a file system of its own. */
+    /**
+     * The directory in which a new store is prepared. It is inside `data`, because `data` may be a separate
+     * file system and a rename cannot cross file systems.
+     */
     staging: `${dir}/data/staging`,
     backups: `${dir}/backups`,
     logs: `${dir}/logs`,
@@ -344,7 +350,7 @@ export function clusterPaths(dir: string) {
     enterScript: `${dir}/run/enter`,
     tunnelSocket: `${dir}/run/tunnel.sock`,
     clientCopy: `${dir}/run/client-copy.json`,
-    /** Only in a client copy: holds the path of root's directory. */
+    /** This file exists only in a sudo user's client copy. It holds the path of root's cluster directory. */
     origin: `${dir}/run/origin`,
     children: `${dir}/run/processes.json`,
     /** Exists only while systemd runs the cluster. */

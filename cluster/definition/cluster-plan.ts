@@ -113,7 +113,10 @@ export function bridgeAddressOf(index: number, machineNumber = 1): string {
   return `10.${64 + index}.${machineNumber === 1 ? 0 : 1}.${machineNumber}`
 }
 
-/** The addresses under which a host publishes its apiservers after the first. Node addresses begin at .11. */
+/**
+ * Returns the addresses of a host's second and later apiservers. They do not collide with node addresses,
+ * which begin at .11.
+ */
 export function apiserverAliasesOf(
   index: number,
   count = apiserversMax,
@@ -239,8 +242,9 @@ function planNode(
 type PortAllocator = (process: string, purpose?: string) => number
 
 /**
- * The processes whose ports the new plan keeps, so that others can be added and removed while these run. New
- * local machines keep the ports of the default cluster, which scripts may know.
+ * Returns the processes whose ports the new plan keeps, so that they can keep running while others are added
+ * and removed. New local machines get the ports of the default cluster, because scripts may rely on those
+ * ports.
  */
 function earlierProcesses(options: PlanOptions, network: ClusterNetwork | undefined): readonly ProcessSpec[] {
   const { previous, basePort, shape } = options
@@ -278,7 +282,8 @@ function nodeNumbersOf(options: PlanOptions): readonly number[] {
   const required = new Set([...(shape.hasMachines ? memberNumbersOf(options) : []), ...(nodeNumbers ?? [])])
   const before = previous ? numbersOfKind(previous, 'proxy') : []
   const preferred = [...new Set([...required, ...before])]
-  // Only a lower count drops a node. The node of a new member does not displace another.
+  // A node is dropped only if the requested count is lower than before. The node of a new member is added to
+  // the existing nodes.
   const count = shape.nodes < before.length ? shape.nodes : Math.max(shape.nodes, preferred.length)
   return numbers(nodeNumbers ? required.size : Math.max(count, required.size), preferred)
 }

@@ -15,12 +15,18 @@ export function listeningFlagOf(args: readonly ExtraArg[] | undefined): string |
     .filter(isDefined)[0]
 }
 
-/** The flags that a worker needs. Those of the control plane can name keys that a worker must not get. */
+/**
+ * Returns the flags that a worker needs. The control plane's flags are omitted, because they can name key
+ * files that a worker must not receive.
+ */
 export function nodeArgsOf({ kubelet = [], proxy = [] }: ExtraArgs): ExtraArgs {
   return { kubelet, proxy }
 }
 
-/** Maps each file that the flags name. `name` is unique among them, and suits a file. */
+/**
+ * Replaces the path of each file that the flags name with the result of `map`. The `name` that `map` receives
+ * is a unique file name for that file.
+ */
 export function mapInputFiles(all: ExtraArgs, map: (path: string, name: string) => string): ExtraArgs {
   return Object.fromEntries(
     Object.entries(all).map(([kind, args]) => [

@@ -18,7 +18,10 @@ import type { RotationGoal, RotationProgress } from './rotation-goal.ts'
 
 /** A machine's number is part of its node's address, 10.64.0.(10 + number). */
 const machineNumberMax = 240
-/** A rebuild raises the version by more changes than the machines of the abandoned store could still make. */
+/**
+ * A rebuild raises the registry's version by this much, which is more changes than the machines of the
+ * abandoned store could still make.
+ */
 const versionJump = 1_000_000
 const attemptsMax = 10
 const defaultTimeoutMs = 10_000
@@ -62,7 +65,10 @@ export function registryAfterReset({ registry, machine }: ClusterFile, wallMs: n
   }
 }
 
-/** A restore brings back the CAs, and must not bring back the certificates of removed machines. */
+/**
+ * Returns the registry with the backup's revoked groups added. A restore brings back the old CAs, which would
+ * otherwise make the certificates of removed machines valid again.
+ */
 export function withRevocationsOf({ registry }: ClusterFile, saved: ClusterFile): Registry | undefined {
   if (registry === undefined) return undefined
   const current = registry.machines.map(groupOf)
@@ -106,12 +112,12 @@ export function withRotation(
     if (next === undefined) throw new Error(`${one.address} has not reported its new secret`)
     return { ...one, acceptedDigests: rotation.stage === 'drop' ? [next] : [...acceptedDigests, next] }
   })
-  // The new key of store-ca ends all join tokens.
+  // Join tokens are signed with the key of store-ca, so a new key invalidates all of them.
   const endsTokens = rotation?.stage === 'issue' && rotation.subjects.includes('store-ca')
   return { ...registry, version: registry.version + 1, machines, rotation, ...(endsTokens && { tokens: [] }) }
 }
 
-/** Records that a machine is running, at this address. Returns `registry` itself if it says so already. */
+/** Records that a machine is running at this address. Returns `registry` itself if nothing changes. */
 export function withContact(registry: Registry, machine: MachineRecord): Registry {
   const { number, address } = machine
   const known = registry.machines.find((one) => isSameMachine(one, machine))
@@ -137,7 +143,7 @@ export function withoutMachine(registry: Registry, machine: MachineRecord): Regi
   }
 }
 
-/** Why a removed machine does nothing, and how it joins again. */
+/** Returns the error that tells the user that this machine was removed, and how it can join again. */
 export function removedError(cluster: ClusterFile): CliError {
   const { machine } = cluster
   const [other] = controlPlaneOf(cluster).filter(({ number }) => number !== machine?.number)
@@ -215,7 +221,10 @@ export function withMachine(
   }
 }
 
-/** A rebuilt store has a new token, so it ignores what its snapshot holds under these keys. */
+/**
+ * Returns the store key of the registry or of the operation lock. The key depends on the store's token, so a
+ * rebuilt store, which has a new token, ignores the old values in its snapshot.
+ */
 export function storeKeyOf(
   crypto: Crypto,
   cluster: ClusterFile,

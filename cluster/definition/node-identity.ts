@@ -28,7 +28,10 @@ export function nodeNameProblem(name: string): string | undefined {
   return [...dns1123SubdomainProblems(name), ...labelValueProblems(name)][0]
 }
 
-/** Assigns the entries of a configuration file to nodes. @throws CliError if that would rename one */
+/**
+ * Assigns the entries of a configuration file to nodes.
+ * @throws CliError if an entry would rename an existing node
+ */
 export function assignIdentities(
   entries: readonly NodeIdentity[],
   existing: (Named & Pick<ClusterDraft, 'processes'>) | undefined,
@@ -47,7 +50,10 @@ export function assignIdentities(
   return Object.fromEntries(assigned)
 }
 
-/** A registered node can add labels to itself, but nothing more. Returns the commands that do the rest. */
+/**
+ * Returns the kubectl commands that remove labels and change taints. A registered node can add labels to
+ * itself, but cannot make these changes.
+ */
 export function pendingNodeCommands(
   before: Named & Pick<ClusterDraft, 'processes'>,
   after: Named,

@@ -10,8 +10,9 @@ import type { Shell } from '../host/shell.ts'
 
 const saveTimeoutMs = 30 * 60_000
 /**
- * Docker's snap may not write below a hidden directory such as ~/.local, even through an inherited file
- * descriptor. A pipeline has the exit code of its last command, so that of the first is printed.
+ * Saves an image through a pipe, because Docker's snap may not write below a hidden directory such as
+ * ~/.local, even through an inherited file descriptor. The script prints the exit code of `save`, because a
+ * pipeline returns only the exit code of its last command.
  */
 const saveThroughPipe = '{ "$0" save -- "$1"; echo "exit $?" >&2; } | cat >"$2"'
 

@@ -12,7 +12,8 @@ import type { FoundCluster } from '../state/directory/location.ts'
 type Site = { readonly platform: Platform; readonly shell: Shell; readonly found: FoundCluster }
 
 /**
- * Removes names, and each image that has none left. An id removes all of its names. Returns what it removed.
+ * Removes image names, and each image that is left without a name. An image id stands for all names of that
+ * image. Returns what was removed.
  * @throws CliError before removing anything, if an image is unknown or in use
  */
 export async function removeImages(site: Site, references: readonly string[]): Promise<readonly string[]> {
@@ -71,7 +72,10 @@ function isSample(name: string): boolean {
   return webImageNames.some((sample) => sample === name)
 }
 
-/** `users` maps an image's id to a pod. Container records stay while a cluster is stopped. */
+/**
+ * Opens the image store. `users` maps an image's id to a pod that uses the image. It is built from the
+ * container records, which also exist while the cluster is stopped.
+ */
 async function open({ platform, shell, found }: Site) {
   const { files } = platform
   const paths = clusterPaths(found.dir)

@@ -54,8 +54,8 @@ export function createFaults(
       const before = await open().status()
       const sides = await Promise.all(groups.map((group) => resolve('partition', [group].flat(), before)))
       const named = sides.flat()
-      // For compatibility, with real processes the members that a partition of members omits form one more
-      // group.
+      // For compatibility with earlier releases: with real processes, if a partition names only members, the
+      // members that it omits form one more group.
       const hasRest = settings.isolation === 'process' && sides.length > 1 && named.every(isMember)
       await open().partition(hasRest ? [...sides, ['rest']] : sides)
     },
@@ -79,7 +79,10 @@ export function createFaults(
   }
 }
 
-/** Unlike a command, a test waits until a role has a holder. */
+/**
+ * Creates the function that resolves targets to names. Unlike the CLI, it waits until a role such as `leader`
+ * has a holder.
+ */
 function createResolver(open: () => Backend, waitFor: Cluster['waitFor']) {
   return async (verb: string, targets: readonly string[], processes: readonly ProcessState[]) => {
     const known = [...processes.map(({ name }) => name), ...(verb === 'partition' ? ['rest', 'api'] : [])]
@@ -91,7 +94,7 @@ function createResolver(open: () => Backend, waitFor: Cluster['waitFor']) {
       throw new Error(
         `cannot ${verb} ${unknown}: expected "leader" or one of ${known.join(', ')}, another role, node/NAME or pod/NAME`,
       )
-    // A controller may be named like a role.
+    // The name of a user's controller takes precedence over a role with the same name.
     if (!others.some(isRole)) return targets.flatMap((name) => (isRole(name) ? name : holdersOf([], name)))
     return waitFor(`a ${others.filter(isRole).join(' and a ')}`, async () =>
       resolveTargets(replicasOf(await open().status()), verb, targets),
@@ -99,7 +102,10 @@ function createResolver(open: () => Backend, waitFor: Cluster['waitFor']) {
   }
 }
 
-/** While a deposed replica has not noticed its successor, neither counts as the leader. */
+/**
+ * If two replicas of a component both claim to lead, as before a deposed leader notices its successor,
+ * neither counts as the leader.
+ */
 function replicasOf(processes: readonly ProcessState[]): readonly Replica[] {
   const leader = leaderOf(processes)
   const leaders = processes.filter(({ isLeading }) => isLeading).map(({ name }) => name)

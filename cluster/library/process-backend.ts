@@ -155,7 +155,7 @@ export function connect(
   const client = createApiClient(platform, { servers: [endpointOf(cluster)], tls, userAgent: 'skedia' })
   const { kubeconfig } = clusterPaths(dir)
   const closed = new AbortController()
-  // Every pending `sleep` listens to it.
+  // Every pending `sleep` adds a listener to this signal.
   setMaxListeners(0, closed.signal)
   const { certificateAuthority } = tls
   const admin = platform.network.httpClient({ tls, connectTimeoutMs })

@@ -29,8 +29,9 @@ export function rendererOf(
 }
 
 /**
- * It blocks, so that no virtual time passes meanwhile and a simulated run stays deterministic.
- * @throws Error that names the missing program, or repeats its complaint
+ * Runs the renderer synchronously, so that no virtual time passes meanwhile and a simulated run stays
+ * deterministic.
+ * @throws Error that names the missing program, or contains its error output
  */
 export function runRenderer([command, ...args]: readonly [string, ...string[]]): string {
   const { status, stdout, stderr, error } = spawnSync(command, args, { encoding: 'utf8', ...limits })

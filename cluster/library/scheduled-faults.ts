@@ -30,7 +30,10 @@ interface RunOptions {
 
 const time = wholeNumber(0, 2 ** 31 - 1, [])
 
-/** The first fault that fails ends the others. @throws RangeError before any fault, if one is invalid */
+/**
+ * Runs a schedule of faults. If one fault fails, all others are ended.
+ * @throws RangeError before any fault begins, if the schedule has an invalid fault
+ */
 export async function runSchedule(
   backend: Backend,
   written: WrittenSchedule,

@@ -35,7 +35,7 @@ export function startSimBackend(settings: Settings): Backend {
     return world
       .skip(idleMs, () => isInterrupted || calls.hasEnded)
       .then(() => {
-        // Calls that settle at once must not keep time from passing.
+        // Advance by at least one step, so that calls which settle immediately cannot keep time from passing.
         return world.nowMs === startMs ? world.skip(stepMs) : undefined
       })
   }

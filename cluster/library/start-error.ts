@@ -11,7 +11,8 @@ export function startError(cause: unknown, settings: Settings): Error {
   const message = isTimeout ? `timed out after ${settings.timeoutMs} ms` : messageOf(cause)
   const [first, ...details] = message.split('\n')
   const commands = cause instanceof CliError ? cause.fixes.map(({ command }) => command) : []
-  // Commands for the host, such as the installation of a program, also help the caller. Skedia's own do not.
+  // Keep the fixes that are commands for the host, such as installing a program. `skedia` commands do not
+  // help a caller of the library.
   const fixes = [...commands.filter((command) => !/skedia|^…/.test(command)), adviceFor(cause, settings)]
   const lines = [`the cluster did not start: ${first}`, `fix: ${fixes.join(', or ')}`, ...details]
   return new Error(lines.join('\n  '), { cause })

@@ -33,7 +33,10 @@ export async function completedJobs(cluster: Cluster): Promise<ReadonlyMap<strin
   return jobs
 }
 
-/** What would change if a Lease expired, a node stopped being Ready, or an apiserver were taken for dead. */
+/**
+ * Returns the values that would change if a Lease expired, a node stopped being Ready, or an apiserver were
+ * considered dead.
+ */
 export async function livenessOf({ client }: Cluster): Promise<unknown> {
   const leases = await client.resource(resources.leases, 'kube-system').list()
   const nodes = await client.resource(resources.nodes).list()

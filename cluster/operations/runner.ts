@@ -42,7 +42,10 @@ export interface Attempt {
 }
 
 const pollMs = 150
-/** Doubles after every two timeouts, so that a slow machine does not repeat work that cannot finish. */
+/**
+ * The initial timeout of a call. It doubles after every two timeouts, so that a slow machine does not keep
+ * repeating a call that cannot finish in time.
+ */
 const firstCallTimeoutMs = 5_000
 
 /** @throws CliError, which says in what state the cluster is */
@@ -72,7 +75,7 @@ export async function undoOperation(
   entry: Entry,
   operation: Pick<Operation<unknown, Step>, 'undo'>,
 ): Promise<string> {
-  // After the commit, what an undo deletes may be the only copy.
+  // After the commit, an undo could delete the only copy of the data.
   assert(!entry.isCommitted || !operation.undo, () => `${titleOf(entry.intent)} is undone after its commit`)
   try {
     const state = await operation.undo?.(entry)
@@ -129,7 +132,10 @@ class Run {
     }
   }
 
-  /** Returns whether the step was new. A step that the plan returns again and again is no progress. */
+  /**
+   * Performs a step, and returns true if it had not been completed before. Repeating a completed step does
+   * not count as progress.
+   */
   async #perform(step: Step, perform: () => Promise<void>): Promise<boolean> {
     this.#attempt.signal.throwIfAborted()
     if (!step.isPreparation && !this.entry.isCommitted) this.#record({ isCommitted: true })
@@ -176,7 +182,7 @@ function failureOf(
   { error, state }: { readonly error: unknown; readonly state: string | undefined },
 ): CliError {
   const cause = asCliError(error, dir)
-  // Without a supervisor, only the next `up` can continue.
+  // A restore or a join runs without a supervisor, so only the next `skedia up` can continue it.
   const isOffline = intent.kind === 'rebuild' && intent.cause !== 'recover'
   const next: Fix =
     state === undefined && isOffline

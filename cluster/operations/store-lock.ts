@@ -27,7 +27,9 @@ const renewMs = 5_000
 const expiryMs = 30_000
 const releaseTimeoutMs = 3_000
 
-/** Undefined on a single machine, which needs none, and on a worker, which cannot reach the store. */
+/**
+ * Returns undefined on a single machine, which needs no lock, and on a worker, which cannot reach the store.
+ */
 export function openStoreLock(
   platform: Platform,
   found: FoundCluster,

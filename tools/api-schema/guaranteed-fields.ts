@@ -78,5 +78,8 @@ export const guaranteedFields: Readonly<Record<string, readonly string[]>> = {
   StatefulSetUpdateStrategy: ['type'],
 }
 
-/** Templates of other objects, which do not get the defaults and validation of their type. */
+/**
+ * Fields that hold templates of other objects. The apiserver does not apply the defaults and validation of
+ * the template's type to them.
+ */
 export const unprocessedFields: ReadonlySet<string> = new Set(['StatefulSetSpec.volumeClaimTemplates'])

@@ -16,7 +16,7 @@ const primitives: Readonly<Record<string, string>> = {
   'io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSON': 'unknown',
 }
 
-/** The other served versions have the same fields as the stable one. */
+/** Matches the types of stable versions. The other served versions have the same fields as the stable one. */
 const served = /\.v\d+\.\w+$/
 
 function partsOf(definition: string): { group: string; version: string; name: string } {

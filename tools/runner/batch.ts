@@ -8,7 +8,8 @@ import { syncBuiltinESMExports } from 'node:module'
 // tap tracks every promise, only to tell which test an uncaught error belongs to. That costs a quarter of a
 // simulation's time. Such an error now ends the process, which fails the batch.
 const inactiveHook: asyncHooks.AsyncHook = { enable: () => inactiveHook, disable: () => inactiveHook }
-// Only tap's hook has a `destroy`. The code under test needs its own.
+// Disable only tap's hook, which is the only one with a `destroy` callback. The code under test needs its own
+// hooks.
 const { createHook } = asyncHooks
 asyncHooks.createHook = (callbacks) => (callbacks.destroy ? inactiveHook : createHook(callbacks))
 syncBuiltinESMExports()

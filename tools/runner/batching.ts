@@ -4,7 +4,10 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import { moduleOf } from '../sources.ts'
 import type { Job } from './jobs.ts'
 
-/** Batches do not depend on the machine or on timing, so that a failure can be repeated. */
+/**
+ * The most files in one batch. Batches do not depend on the machine or on timing, so that a failure can be
+ * reproduced.
+ */
 const filesMax = 40
 /** These files end their process, or measure it. */
 const needsOwnProcess = /\bskipFile\(|'node:v8'|\bmemoryUsage\(/
@@ -17,7 +20,10 @@ const v8Flags = [
   '--no-turbo-inlining',
 ]
 
-/** Each batch has files of one module, and takes the place of the first of them. */
+/**
+ * Combines unit test jobs into batches. Each batch has the files of one module, and takes the position of its
+ * first file in the list.
+ */
 export function batched(jobs: readonly Job[]): readonly Job[] {
   const groups: Job[][] = []
   const open = new Map<string, Job[]>()

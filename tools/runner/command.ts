@@ -25,7 +25,7 @@ export interface Command {
 }
 
 export interface CommandExit {
-  /** Why it failed; undefined when it exited with 0. */
+  /** Why the command failed, or undefined if it exited with 0. */
   readonly failure: string | undefined
   readonly output: string
   readonly seconds: number

@@ -19,7 +19,10 @@ export function dependenciesOf(paths: readonly string[]): ReadonlySet<string> {
   return found
 }
 
-/** A changed file that is no source, such as test data, affects the sources in the directories above it. */
+/**
+ * Whether the test depends on a changed file. A changed data file counts as a change to the sources in the
+ * directories above it.
+ */
 export function isAffected(test: string, changed: readonly string[]): boolean {
   const used = dependenciesOf([test])
   const isBeside = (data: string): boolean => [...used].some((path) => data.startsWith(`${dirname(path)}/`))

@@ -29,7 +29,10 @@ export class NightlyResults {
     this.#byName = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : {}
   }
 
-  /** Whether the job has passed in full on today's code. Only the documentation may have changed since. */
+  /**
+   * Whether the job has passed in full on the current code. Only the documentation may have changed since
+   * then.
+   */
   hasPassed(name: string): boolean {
     const result = this.#byName[name]
     if (result?.commit === undefined || result.times < this.#times) return false

@@ -9,8 +9,8 @@ interface OpenTest {
 }
 
 /**
- * Counts tests, not assertions; a test that has subtests counts as those. A test that skips any part is
- * skipped. A file fails if it asserts nothing or exits before its summary.
+ * Counts tests, not assertions. A test with subtests is counted as its subtests, and a test that skips any
+ * part counts as skipped. A file fails if it asserts nothing or exits before its summary.
  */
 export function readTap(output: string): Verdict {
   const counts = countTests(output)

@@ -18,7 +18,10 @@ interface Stream {
   readonly sink: PullSource
   readonly held: string[]
   lastRevision: number
-  /** The initial events of a watch end with a bookmark, which also covers the objects that are gone. */
+  /**
+   * The revision of the bookmark that ends the watch's initial events. It also accounts for objects that were
+   * deleted before the watch began.
+   */
   bookmarkRevision?: number
   hasEnded: boolean
 }

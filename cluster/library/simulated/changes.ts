@@ -35,7 +35,10 @@ export class ChangeObserver {
     this.#nodes = new Set(nodes)
   }
 
-  /** Takes the store client of an apiserver, and returns it. */
+  /**
+   * Instruments an apiserver's store client in place, so that its writes are reported. Returns the same
+   * client.
+   */
   observe(store: StoreClient): StoreClient {
     const txn = store.txn.bind(store)
     store.txn = (request, ...rest) => {

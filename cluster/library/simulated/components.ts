@@ -26,7 +26,10 @@ export interface Placement {
   readonly isEager?: boolean
   /** Default: short Leases. */
   readonly leaderElection?: ControllerManagerConfig['leaderElection']
-  /** Where a kubelet asks its node's proxy. Without it, no pod waits for its NetworkPolicies. */
+  /**
+   * The address at which a kubelet asks its node's proxy whether a pod's NetworkPolicies are in force.
+   * Without the address, pods start without waiting.
+   */
   readonly networkPolicyAddress?: Address | undefined
   /** Wraps or replaces each API client. `account` is set for the client of a controller. */
   readonly wrap?: (client: ApiClient, account?: string) => ApiClient

@@ -356,7 +356,7 @@ class Rebuilder {
     files.write(path, bytes, { mode: /\.(crt|pub)$/.test(path) ? 0o644 : 0o600, isDurable: true })
   }
 
-  /** The removal is synced, because the next rebuild installs whatever it finds in that directory. */
+  /** Removes the staging directory durably, because the next rebuild would install any files left in it. */
   #removeStaging(): void {
     const { platform, dir } = this.#site
     platform.disk.removeTree(this.#staging)

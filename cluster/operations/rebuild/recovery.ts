@@ -26,7 +26,8 @@ import { rebuildOperation } from './rebuild.ts'
 /** @throws CliError if recovery is unnecessary or impossible */
 export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPlan> {
   const { supervisor, platform, dir } = managed
-  // Read the rivals before `announce`, during which the report of one that is cut off would expire.
+  // Read the list of machines that are rebuilding before `announce`. The report of a machine that is cut off
+  // would expire during that call.
   const rivals = supervisor.remote?.state().rebuilding ?? []
   await supervisor.remote?.announce()
   const { cluster } = managed

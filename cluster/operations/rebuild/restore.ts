@@ -110,7 +110,8 @@ function define(
   const members = requested.etcd
     ? 0
     : (requested.machines ?? requested.members ?? (isSingle ? 1 : (existing ?? saved).shape.members || 3))
-  // Options that choose other components give up the local machines.
+  // If the options ask for components that local machines cannot provide, the restored cluster has no local
+  // machines.
   const keepsMachines = machineConflictOf(members, requested) === undefined
   const hasMachines =
     ((requested.machines ?? (existing ?? saved).shape.hasMachines) && keepsMachines) || undefined
@@ -171,7 +172,7 @@ export async function readdressNodes(managed: ManagedCluster): Promise<void> {
 
 function withShapeOf(cluster: ClusterFile, requested: UpOptions): UpOptions {
   const shape = requested.hasMachines ? { fakeNodes: cluster.shape.fakeNodes } : cluster.shape
-  // The first nodes get the members, so the control-plane machines stay the same.
+  // The members' numbers come first, so that the same machines remain control-plane machines.
   const members = cluster.shape.hasMachines ? numbersOfKind(cluster, 'store') : []
   const nodeNumbers = [...new Set([...members, ...numbersOfKind(cluster, 'proxy')])]
   return {

@@ -26,8 +26,8 @@ export function planReset(facts: ResetFacts, progress: Progress): ResetStep | Wa
   const staging = once<ResetStep>(progress, { kind: 'stage', name: 'stage the backup', isPreparation: true })
   if (staging) return staging
   if (once(progress, replace)) {
-    // The controllers would act on a mixture of both states. They are checked at every step, because a new
-    // supervisor starts them again.
+    // Running controllers would act on a mixture of the old and the restored objects. This check is repeated
+    // at every step, because a new supervisor starts the controllers again.
     const isActive = facts.processes.some(({ view }) => view.phase !== 'stopped')
     return isActive ? { kind: 'stop', name: 'stop the controllers and schedulers' } : replace
   }

@@ -25,7 +25,10 @@ import { asCliError, type Operation } from '../runner.ts'
 import { planReset, type ResetFacts, type ResetStep } from './reset-plan.ts'
 import { foreignOriginOf, requireSuitable } from './suitability.ts'
 
-/** A test suite may reset a cluster thousands of times. */
+/**
+ * The number of undo backups to keep. There is a limit because a test suite may reset a cluster thousands of
+ * times.
+ */
 const undoBackupsMax = 5
 
 /** @throws CliError E_BACKUP if the file is damaged or does not suit the cluster */

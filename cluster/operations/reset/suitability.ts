@@ -39,8 +39,9 @@ export async function requireSuitable(managed: ManagedCluster, backup: Backup, p
 }
 
 /**
- * Describes the backup's cluster, unless that is this one. A restore keeps a cluster's CA, and a rotation
- * keeps its time of creation, so either may match. A snapshot of the library has no CA, and suits any.
+ * Describes the cluster that the backup came from, or returns undefined if it came from this cluster. A
+ * restore keeps a cluster's CA, and a rotation keeps its creation time, so a match of either identifies the
+ * cluster. A snapshot from the library has no CA, and is accepted by any cluster.
  */
 export function foreignOriginOf(
   { platform, paths, cluster: own }: ManagedCluster,
@@ -55,7 +56,10 @@ export function foreignOriginOf(
     : `a backup of another cluster (${cluster.name}, created ${cluster.createdAt})`
 }
 
-/** The first key that the apiservers could not decrypt. Two different keys often have the same name. */
+/**
+ * Returns the first store key whose value the apiservers could not decrypt. Comparing the names of the
+ * encryption keys is not enough, because two different keys often have the same name.
+ */
 async function findUnreadable(
   { platform, cluster, supervisor }: ManagedCluster,
   { snapshot }: Backup,

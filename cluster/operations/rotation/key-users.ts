@@ -14,7 +14,10 @@ export interface KeyUsers {
   /** The pods that mount a token, and usually `ca.crt`. */
   readonly pods: readonly string[]
   readonly tokenSecrets: readonly string[]
-  /** A request is deleted an hour after it was answered, so older certificates are not known. */
+  /**
+   * A CertificateSigningRequest is deleted an hour after it was answered, so this list misses older
+   * certificates.
+   */
   readonly signingRequests: readonly string[]
 }
 

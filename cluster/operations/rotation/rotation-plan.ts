@@ -30,7 +30,7 @@ export interface RotationFacts extends Pick<Facts, 'cluster' | 'status' | 'proce
   /** By machine number. */
   readonly others: Readonly<Record<number, RotationProgress | undefined>>
   readonly own: (RotationGoal & RotationProgress) | undefined
-  /** An object that the controllers have yet to bring to this machine's stage. */
+  /** An object that the controllers have not yet updated for this machine's stage of the rotation. */
   readonly staleObject: string | undefined
 }
 
@@ -106,7 +106,10 @@ function installStep(goal: RotationGoal): RotationStep {
   return { kind: 'install', name: nameOf(goal, 'install the keys'), goal }
 }
 
-/** What must be true of the whole cluster before it leaves a stage that every machine has finished. */
+/**
+ * Plans the cluster-wide steps that follow a stage. They run after every machine has finished the stage, and
+ * before the next stage begins.
+ */
 function planExit(facts: RotationFacts, goal: RotationGoal, progress: Progress): Next {
   const { subjects, stage } = goal
   const step = (kind: 'sign-secrets' | 'pause', name: string) =>
@@ -129,7 +132,8 @@ function planStage(facts: RotationFacts, goal: RotationGoal, progress: Progress)
   const install = once(progress, installStep(goal))
   if (install) return install
   const { processes } = facts.cluster
-  // All processes must be ready first. Then only one is down at a time, and no paused one keeps its old keys.
+  // Wait until all processes are ready before restarting any. That way only one process is down at a time,
+  // and no paused process keeps its old keys.
   for (const { name } of processes) {
     const next = planReady(facts, name)
     if (next) return next

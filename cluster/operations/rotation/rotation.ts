@@ -44,7 +44,10 @@ import {
 /** client-go and most other clients read their token file again after a minute. */
 const tokenRereadMs = 60_000
 
-/** One command may run three: an unfinished one, one that another machine begins next, and its own. */
+/**
+ * One command may run three rotations: an unfinished one, one that another machine begins next, and the one
+ * that the command requested.
+ */
 const rotationsMax = 3
 
 /**
@@ -63,7 +66,8 @@ export async function rotateKeys(
   if (subjects.length === 0) throw new CliError({ code: 'E_USAGE', message: `unknown key "${target}"` })
   for (let count = 0; count < rotationsMax; count += 1) {
     const entry = admitRotation(managed, subjects)
-    // Every process must be running to learn the new keys. Once begun, a rotation stops processes itself.
+    // Every process must be running to learn the new keys. This is checked only before the commit, because
+    // afterwards the rotation itself stops processes.
     if (!entry.isCommitted)
       requireNoObstacle(
         'cannot rotate the keys',
@@ -203,12 +207,15 @@ async function install(managed: ManagedCluster, goal: RotationGoal): Promise<voi
   }
   const local = readRotation(files, dir)
   writeRotation(files, dir, { ...(local?.id === goal.id ? local : await begin()), ...goal, isDone: false })
-  // A worker then asks for new certificates, and gets the present CAs with them.
+  // Without this file, a worker requests new certificates, and receives the current CAs with them.
   if (isWorker(cluster)) files.remove(`${paths.pki}/issued.json`)
   await issueCertificates(managed)
 }
 
-/** New keys travel between machines directly. Whoever has the old ones can still read the store. */
+/**
+ * Fetches the new keys from another control-plane machine, or creates them. New keys do not pass through the
+ * store, because anyone who has the old keys can still read the store.
+ */
 async function obtainRoots(managed: ManagedCluster, goal: RotationGoal): Promise<readonly NewRoot[]> {
   const { platform, cluster, supervisor } = managed
   for (const peer of otherMachinesOf(cluster).filter(({ role }) => role === 'control-plane')) {

@@ -21,7 +21,7 @@ export interface UpgradeFacts {
   readonly old: Pick<ClusterStatus, 'members' | 'processes'> | undefined
   /** Under the new supervisor. */
   readonly processes: readonly Observation[]
-  /** The members of all machines that do not follow the leader, as they report it themselves. */
+  /** The members, on any machine, whose own status says that they do not follow the leader. */
   readonly unhealthyMembers: readonly string[]
   /**
    * The faults and failed machines that stop those members or this machine's processes. From the first step

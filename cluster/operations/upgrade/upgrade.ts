@@ -89,7 +89,10 @@ export function storedCluster({ platform, dir }: ManagedCluster): ClusterFile {
   return cluster
 }
 
-/** Starts what an interrupted upgrade has left down. A supervisor of this release does that itself. */
+/**
+ * Starts the processes that an interrupted upgrade has left down. Only supervisors of earlier releases need
+ * this; a supervisor of this release restarts them itself.
+ */
 export async function restartReleased(
   old: ControlClient,
   cluster: ClusterFile,
@@ -147,7 +150,8 @@ async function perform({ managed, old, onMoved }: Handover, step: UpgradeStep): 
       writePidFile(managed)
       // Use SIGKILL, because on SIGTERM the old supervisor would stop the pods.
       if (old.isAlive()) await endProcess(platform, old.supervisorPid, 'SIGKILL')
-      // The old watchdog would take over as soon as the upgrade has left the journal.
+      // Kill the old watchdog too. It would take over the cluster as soon as the upgrade's journal entry is
+      // removed.
       await killOrphans(platform, managed.dir, ({ name }) => name === watchdogName)
       return
     default:
