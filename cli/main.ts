@@ -141,7 +141,7 @@ function report(shell: Shell, error: unknown): number {
     if (copy)
       createNodeFiles().write(copy, `skedia ${shell.args[0]}: ${formatError(shown)}`, { append: true })
   } catch {
-    // The copy's path is usually a terminal, which this process may not have.
+    // The copy usually goes to the terminal, and this process may not have one.
   }
   return shown.exitCode
 }
@@ -172,7 +172,10 @@ function classify(error: unknown, command: string): CliError {
   )
 }
 
-/** Deadlines, sockets, the store and child processes each have their own error for it. */
+/**
+ * Whether the error is a timeout. Deadlines, sockets, the store and child processes each use a different code
+ * for a timeout.
+ */
 function isTimeout(error: unknown): boolean {
   return ['E_DEADLINE_EXCEEDED', 'ETIMEDOUT', 'timeout'].includes(codeOf(error) ?? '')
 }

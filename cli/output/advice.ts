@@ -5,15 +5,24 @@
 import type { Output } from '../../cluster/host/shell.ts'
 import { catalog } from '../catalog.ts'
 
-/** `skedia join` is for another machine, and no advice starts a single component. */
+/**
+ * The commands that advice may suggest for this machine. `skedia join` is run on another machine, and no
+ * advice starts a single component.
+ */
 const commandNames = catalog
   .filter(({ name, group }) => name !== 'join' && group !== 'Single components')
   .map(({ name }) => name)
 
-/** After these words, `skedia` is already adapted, names a cluster, or begins an error about a command. */
+/**
+ * After one of these words, `skedia` must not be replaced: it is already adapted, is the name of a cluster,
+ * or begins an error message about a command.
+ */
 const precedingWords = ['npx', 'exec', 'yarn', '--name', 'cluster', '✗']
 
-/** A command that is followed by "is" or a colon is the subject of a sentence. */
+/**
+ * Matches `skedia` in a suggested command. A command that is followed by "is" or a colon is the subject of a
+ * sentence, and is not matched.
+ */
 const advicePattern = new RegExp(
   `(?<=^|[\\s"'\`(])(?<!(?:${precedingWords.join('|')}) )skedia(?= (?:${commandNames.join('|')})(?![\\w:-]| is ))`,
   'g',

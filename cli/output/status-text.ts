@@ -33,7 +33,7 @@ function headline(status: ClusterStatus): string {
   return ` ${mark} ${status.name}: ${leadership} · ${up} of ${total} members up · can lose ${more}${pods}\n`
 }
 
-/** A fix of several problems appears under the first. */
+/** A fix that several problems share is printed only under the first of them. */
 export function renderProblems(problems: readonly Problem[], program: string): string {
   const lines = problems.flatMap(({ severity, message, fixes }) => [
     ` ${severity === 'error' ? '✗' : '!'} ${message}\n`,

@@ -18,7 +18,11 @@ export interface ChangeRequest {
   readonly isForced: boolean
 }
 
-/** A repeated command gets the entry of its unfinished change. @throws CliError */
+/**
+ * Returns the journal entry for a requested change. If the same change is still unfinished, its existing
+ * entry is returned.
+ * @throws CliError
+ */
 export async function admit(managed: ManagedCluster, request: ChangeRequest): Promise<Entry<Change>> {
   const { operation, isForced } = withMachines(managed, request)
   if (['reset', 'node add', 'node remove'].includes(operation)) await requireMajority(managed, operation)
@@ -35,7 +39,10 @@ export async function admit(managed: ManagedCluster, request: ChangeRequest): Pr
   return newEntry(await memberChange(managed, operation, target))
 }
 
-/** With several machines, a member or node comes and goes with its machine. */
+/**
+ * Translates the request for a cluster with machines, where a member or a node is added and removed only
+ * together with its machine.
+ */
 function withMachines({ cluster }: ManagedCluster, request: ChangeRequest): ChangeRequest {
   const { operation } = request
   if (cluster.shape.hasMachines && operation === 'machine remove')
@@ -106,7 +113,8 @@ async function memberChange(
       fixes: [{ command: 'skedia member list' }],
     })
   requireNoRivalChange(managed, name)
-  // Refuse if the new member would inherit a fault of its machine, or a partition of its predecessor.
+  // Refuse if a fault of the machine, or a partition of the member that is being replaced, would also affect
+  // the new member.
   const own = affecting(
     obstaclesIn(cluster, status),
     change === 'add' && cluster.shape.hasMachines ? [`n${numberOf(name)}`] : [name],
@@ -186,7 +194,8 @@ async function nodeRemoval(managed: ManagedCluster, name: string, isForced: bool
       message: `this machine has no node "${name}"`,
       fixes: [{ command: 'skedia status' }],
     })
-  // Without cgroups of its own, a rootless node's containers cannot be killed separately.
+  // A rootless node has no cgroups of its own, so its containers cannot be killed without those of the other
+  // nodes.
   if (cluster.runtime.rootless)
     throw new CliError({
       code: 'E_OPERATION',

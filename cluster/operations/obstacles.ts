@@ -14,13 +14,19 @@ import { replicasOf } from '../supervisor/roles.ts'
 export interface Obstacle {
   /** The processes that are stopped or cut off. */
   readonly processes: readonly string[]
-  /** False for the fault of a single process, which a replacement for that process would not have. */
+  /**
+   * False if the fault belongs to a single process, so that a replacement of that process would not be
+   * affected.
+   */
   readonly isShared: boolean
   readonly found: string
   readonly fix: Fix
 }
 
-/** Uses only the status, which covers joined machines, and which a supervisor of any release gives. */
+/**
+ * Derives the obstacles from the cluster's status alone, because the status covers joined machines and a
+ * supervisor of any release can provide it.
+ */
 export function obstaclesIn(cluster: ClusterFile, status: ClusterStatus): readonly Obstacle[] {
   const layout = layoutOf(cluster)
   const injected = (status.faults ?? [])
@@ -58,7 +64,7 @@ export function obstaclesIn(cluster: ClusterFile, status: ClusterStatus): readon
   return [...shared.map((one) => ({ ...one, isShared: true })), ...single]
 }
 
-/** No command on another host can bring a joined machine back. */
+/** The advice for a joined machine that is down. No command on another host can bring that machine back. */
 export function returnOf(address: string): Fix {
   return { command: 'skedia status', why: `on ${address}, once it runs and is connected` }
 }

@@ -55,7 +55,8 @@ export async function runRequest(managed: ManagedCluster, request: unknown): Pro
       await settleLocalOperations(managed, attempt)
       if (operation === 'recover') return recoverStore(managed, attempt, target)
       if (operation === 'rotate') return outcomeOf(managed, await rotateKeys(managed, attempt, target))
-      // A new reset would discard the copy of the backup that an unfinished one needs.
+      // Finish an interrupted reset first. A new reset would overwrite the copy of the backup that the
+      // unfinished one needs.
       for (const { intent, ...progress } of managed.journal.entries())
         if (operation === 'reset' && intent.kind === 'reset')
           await runChange(managed, attempt, { intent, ...progress })
@@ -72,7 +73,8 @@ export async function runRequest(managed: ManagedCluster, request: unknown): Pro
 }
 
 /**
- * Makes one attempt at each unfinished operation, and at those that are `due`. A command interrupts it.
+ * Makes one attempt at each unfinished operation, and at the operations that `due` returns. A user's command
+ * interrupts this work.
  * @throws CliError, the first failure
  */
 export async function resumeOperations(
@@ -86,7 +88,7 @@ export async function resumeOperations(
     await settleLocalOperations(managed, attempt)
     for (const entry of due()) journal.record(entry)
     const failures: unknown[] = []
-    // Broken certificates block every other operation.
+    // An urgent certificate renewal goes first, because broken certificates block every other operation.
     const isUrgent = ({ intent }: Entry) => Number(intent.kind === 'certificate renewal' && intent.isUrgent)
     for (const { intent, ...progress } of journal
       .entries()
@@ -102,8 +104,8 @@ export async function resumeOperations(
 }
 
 /**
- * Undoes what was never committed, and finishes a rebuild, which no other operation may overtake. The caller
- * has the local lock, so none of these operations is running.
+ * Undoes the operations that were never committed, and finishes a committed rebuild, which must end before
+ * any other operation begins. The caller holds the local lock, so none of these operations is running.
  */
 async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt): Promise<void> {
   for (const entry of managed.journal.entries()) {
@@ -112,7 +114,7 @@ async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt):
       const operation = rebuildOperation(managed, intent, { managed })
       await (isCommitted ? runOperation(attempt, entry, operation) : undoOperation(attempt, entry, operation))
     } else if (intent.kind === 'upgrade') {
-      // The new supervisor has died, and so have the processes that it had taken over.
+      // The upgrade's new supervisor has died, and so have the processes that it had taken over.
       sometimes('operations: a supervisor takes its processes back')
       if (entry.completed.length > 0) await managed.supervisor.faults.end(({ kind }) => kind === 'kill')
       await undoOperation(attempt, entry, {})
@@ -124,7 +126,7 @@ async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt):
 function runChange(managed: ManagedCluster, attempt: Attempt, entry: Entry<Change>): Promise<void> {
   const { intent } = entry
   const isUrgent = intent.kind === 'certificate renewal' && intent.isUrgent
-  // All machines run a rotation at once, and take turns by themselves.
+  // A rotation takes no lock. It runs on all machines at once, and its plan makes them take turns.
   if (intent.kind === 'rotation')
     return runOperation(attempt, entry, rotationOperation(managed, intent, attempt.signal))
   const lock = isUrgent ? undefined : openStoreLock(managed.platform, managed, titleOf(intent))

@@ -33,17 +33,17 @@ export interface Clock {
 export type TimerPurpose = 'exact' | 'polling' | 'liveness'
 
 /**
- * For heartbeats and the timeouts that wait for them. Its monotonic time may stand still, for all processes
- * at once, so it must not be compared with that of another clock.
+ * Returns the clock for heartbeats and for the timeouts that wait for them. Its monotonic time may stand
+ * still for all processes at once, so it must not be compared with the time of another clock.
  */
 export function livenessClock(clock: Clock): Clock {
   return clock.purposes?.liveness ?? clock
 }
 
 /**
- * For a loop that reacts to changes of API objects or to faults, and finishes its reaction within a minute
- * plus two of its periods. Later rounds may be left out until the next change.
- * @param gapMsMax for a loop that also waits for something to age: it runs at least this often
+ * Returns the clock for a loop that reacts to changes of API objects or to faults, and that finishes its
+ * reaction within a minute plus two of its periods. A simulation may skip later rounds until the next change.
+ * @param gapMsMax the longest gap between two rounds, for a loop that also waits for something to age
  */
 export function pollingClock(clock: Clock, gapMsMax = Number.POSITIVE_INFINITY): Clock {
   if (clock.purposes === undefined) return clock
@@ -68,7 +68,10 @@ export function exactClock(clock: Clock): Clock {
   return clock.purposes?.exact ?? clock
 }
 
-/** For a part whose timers all serve liveness. */
+/**
+ * Returns the platform with `livenessClock` as its clock, for code whose timers are all heartbeats or their
+ * timeouts.
+ */
 export function withLivenessClock<P extends { readonly clock: Clock }>(platform: P): P {
   return { ...platform, clock: livenessClock(platform.clock) }
 }

@@ -72,7 +72,10 @@ export interface FoundProcess {
   readonly state?: string
 }
 
-/** Whether it runs, or waits for a CPU or a disk. The last is `D` on Linux and `U` on macOS. */
+/**
+ * Whether the process is running, or is waiting for a CPU or a disk. A wait for a disk is `D` on Linux and
+ * `U` on macOS.
+ */
 export function isBusy(found: FoundProcess | undefined): boolean {
   return ['R', 'D', 'U'].includes(found?.state ?? '')
 }
@@ -106,8 +109,9 @@ export interface Processes {
   /** Signals a process that is not a child, or the process group `-pid`. False if it does not exist. */
   kill(pid: number, signal: string): boolean
   /**
-   * For a process that is about to be killed: leaves its sockets to an idle heir, so that the kernel tells no
-   * peer. The heir has a connection to `owner`, and exits when that ends. Only real processes can do this.
+   * Passes this process's sockets to an idle child, so that the kernel does not close them or notify any peer
+   * when this process is killed. The child has a connection to `owner`, and exits when that connection ends.
+   * Only real processes can do this.
    */
   bequeathSockets?(owner: { readonly host: string; readonly port: number }): Promise<void>
 }

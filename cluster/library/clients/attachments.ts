@@ -26,7 +26,7 @@ export class Attachments {
   readonly #backend: Backend
   readonly #connections: OpenConnection[] = []
   readonly #controllers = new Map<string, ManagedController>()
-  /** Each fault that waits for a request, with the call that armed it. */
+  /** Maps each fault that waits for a request to the text of the call that armed the fault. */
   readonly #armed = new Map<ArmedFault, string>()
   #observer: StateObserver | undefined
   #observerStarted: Promise<void> | undefined
@@ -176,7 +176,8 @@ export class Attachments {
   async #close(): Promise<void> {
     for (const controller of this.#controllers.values()) await controller.stop()
     for (const [{ hasFired }, call] of this.#armed) if (!hasFired) warn(`${call} hit no request`)
-    // Catching up fails if the test has left the store without a quorum, so a failure is only a warning.
+    // The observer cannot catch up if the test has left the store without a quorum, so a failure causes only
+    // a warning.
     if (this.#observer)
       await this.#catchUp(this.#observer).catch((error: unknown) =>
         warn(`the invariants may have missed the last writes: ${messageOf(error)}`),
@@ -188,7 +189,10 @@ export class Attachments {
   }
 }
 
-/** What the user gets. The path is a getter, because a cluster in virtual time has no kubeconfig. */
+/**
+ * Builds the connection object that the user receives. `kubeconfigPath` is a getter, because it throws for a
+ * cluster in virtual time, which has no kubeconfig.
+ */
 function handleOf<Own>(connection: OpenConnection, own: Own): Omit<Connection, 'faults'> & Own {
   return {
     client: connection.client,

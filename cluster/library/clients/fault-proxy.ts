@@ -72,7 +72,10 @@ interface ResponseBody extends Partial<ApiObject> {
   readonly items?: readonly ApiObject[]
 }
 
-/** Names do not tell: `networking.k8s.io` is built in, and `gateway.networking.k8s.io` is not. */
+/**
+ * Whether no built-in kind has this group. The name alone does not tell: `networking.k8s.io` is built in, and
+ * `gateway.networking.k8s.io` is not.
+ */
 export function isCustomGroup(group: string): boolean {
   return !catalog.some((kind) => kind.group === group)
 }
@@ -85,8 +88,9 @@ export function isBookkeeping(resource: string): boolean {
 }
 
 /**
- * Whether a request gets the first contents of a cache from any apiserver, however far behind. A streaming
- * list counts, because client-go falls back to such a list where the apiserver does not offer streaming.
+ * Whether a request fills an informer's cache and accepts data from an apiserver that is arbitrarily far
+ * behind. A streaming list counts too, because client-go falls back to such a list if the apiserver does not
+ * offer streaming.
  */
 export function acceptsStaleData(verb: string, query: URLSearchParams): boolean {
   const version = query.get('resourceVersion')
@@ -284,7 +288,8 @@ export class FaultProxy extends EventEmitter<{
 
   /** Counts a write against the faults that match it. Returns true if the client must not see its result. */
   #fire(matching: readonly WriteFault[], record: RequestRecord): boolean {
-    // Names are compared only now, because the URL of a creation does not have one.
+    // Object names are compared only after the response, because the URL of a create request does not contain
+    // the name.
     const counted = matching.filter(({ selector: { name = record.name } }) => name === record.name)
     for (const fault of counted) fault.remaining -= 1
     const due = counted.filter(

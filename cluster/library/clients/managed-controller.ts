@@ -30,7 +30,7 @@ export class ManagedController extends EventEmitter<{
   #launched: Promise<RunningProgram | undefined> = Promise.resolve(undefined)
   #running: RunningProgram | undefined
   #restartTimer: Timer | undefined
-  /** Advances with every kill, which cancels the launches requested before it. */
+  /** Incremented by every kill. A launch that was requested in an earlier epoch is cancelled. */
   #epoch = 0
 
   constructor(

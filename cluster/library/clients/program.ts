@@ -26,7 +26,7 @@ export interface Launch {
   readonly kubeconfigPath: string
   /** Variables in addition to those of this process. */
   readonly environment?: Readonly<Record<string, string>>
-  /** A command that replaces itself with the one in its further arguments. */
+  /** A prefix for the command, such as `env`. The wrapper must exec the command that follows it. */
   readonly wrapper?: readonly string[]
 }
 
@@ -84,7 +84,10 @@ function isRunnable(pid: string): boolean {
   }
 }
 
-/** After `kill` its requests and sleeps never settle, so no error handler gets to clean up. */
+/**
+ * Starts a controller that is a function. After `kill`, its requests and sleeps never settle, so its error
+ * handlers cannot clean up, as after a real crash.
+ */
 export function startFunction(
   setUp: (context: ControllerContext) => unknown,
   { platform, send, log }: { readonly platform: ClientPlatform; readonly send: Send; readonly log: Log },
@@ -110,8 +113,8 @@ export function startFunction(
     setTimer: (delayMs, callback) => setTimer(clock, delayMs, callback),
   })
   const exact = guarded(platform.clock)
-  // Faults of the controller's own connection come and go unannounced, so a skip of idle time must
-  // not leave out any of the controller's retries.
+  // Use the exact clock for polling too. The event loop is not told when a fault of the controller's
+  // connection begins or ends, so skipping idle time must not omit any of the controller's retries.
   const purposes = { exact, polling: exact, liveness: guarded(livenessClock(platform.clock)) }
   const own = { ...platform, clock: { ...exact, purposes } }
   const client = clientOver(own, guardService(owner, { send }).send)

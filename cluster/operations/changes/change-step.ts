@@ -37,7 +37,10 @@ export type ChangeStep = Step &
     | { readonly kind: 'send-registry' | 'create-network' | 'issue-certificates' }
   )
 
-/** Undefined if there is nothing to do, so that a plan is a chain of `??`. */
+/**
+ * The next step of a plan. It is undefined if there is nothing to do, so that a plan can be written as a
+ * chain of `??`.
+ */
 export type Next = ChangeStep | Wait | undefined
 
 export function processOf({ processes }: Pick<Facts, 'processes'>, name: string): Observation | undefined {

@@ -20,7 +20,8 @@ export function planMachineRemove(
   const isUp = facts.reachable.includes(number)
   // If the machine has joined again, its member and node are new ones, and must not be removed.
   if (registered && registered.sinceVersion !== machine.sinceVersion) return undefined
-  // A machine that is taken for lost is neither drained nor waited for.
+  // A machine that counts as lost is not drained. So give its first heartbeat time to arrive after the
+  // supervisor has started.
   if (!isUp && facts.awaitsHeartbeats) return waitFor(`a heartbeat of ${address}, if it still runs`)
   if (registered)
     return (
@@ -34,7 +35,8 @@ export function planMachineRemove(
   return (
     // The other machines' apiservers accept the removed machine's certificates until they get the registry.
     once<ChangeStep>(progress, { kind: 'send-registry', name: 'inform the other control-plane machines' }) ??
-    // A running kubelet could register the node again. It has stopped when the machine's report is stale.
+    // Wait until the machine's report is stale, which shows that its kubelet has stopped. A running kubelet
+    // could register the node again.
     (isUp ? waitFor(`${address} to leave`) : undefined) ??
     once<ChangeStep>(progress, {
       kind: 'delete-node',
@@ -51,7 +53,10 @@ export function planAddressChange(facts: Facts): Next {
   return planPeerUrls(facts)
 }
 
-/** `member add` on local machines. The definition of the member brings the rest of its machine with it. */
+/**
+ * Plans `member add` on local machines. Adding the member to `cluster.json` also defines the other processes
+ * of its machine.
+ */
 export function planLocalMachineAdd(
   facts: Facts,
   member: { readonly name: string; readonly aside: string },
@@ -83,7 +88,10 @@ export function planLocalMachineRemove(
   )
 }
 
-/** A client fails over only between the apiservers in its flags, so it restarts to learn of new ones. */
+/**
+ * Restarts the API clients whose flags lack an apiserver, because a client fails over only between the
+ * apiservers in its flags.
+ */
 export function planApiClients(facts: Facts, progress: Progress): Next {
   const outdated = facts.processes.filter(
     ({ view, isCut }) =>

@@ -58,7 +58,10 @@ export function planRetire(facts: Facts, name: string): Next {
   )
 }
 
-/** A new member dials the URLs in the member list, which are stale after a change of ports or addresses. */
+/**
+ * Updates the peer URLs in the member list, which are stale after a change of ports or addresses. A new
+ * member dials those URLs.
+ */
 export function planPeerUrls(facts: Facts): Next {
   for (const { name, peerUrl } of membersOf(facts.cluster)) {
     const member = listed(facts, name)
@@ -74,7 +77,8 @@ function planJoin(facts: Facts, target: Target): Next {
   const membership = membershipOf(facts)
   if (membership.joining !== name) return undefined
   const member = listed(facts, name)
-  // Data without a member, or a member that has started and lost its data, can never join. Begin again.
+  // The join must start over in two cases: the data exists but the store does not list the member, or the
+  // member has started once and then lost its data.
   if (member === undefined) {
     const { peerUrl } = memberAddressOf(facts.cluster, name)
     return (
@@ -132,7 +136,10 @@ function planSafety({ status }: Facts, change: 'add' | 'remove', name: string): 
   return refusal && waitFor('the other members', { found: refusal.found, fixes: refusal.fixes })
 }
 
-/** The apiservers whose flags lack a member. They discover the store only through the members in those. */
+/**
+ * Returns the apiservers whose flags lack a member. An apiserver reaches the store only through the members
+ * in its flags.
+ */
 function apiserversToRestart({ cluster, processes }: Facts, { completed }: Progress): readonly string[] {
   const addresses = membersOf(cluster).map(({ client }) => formatAddress(client))
   return processes

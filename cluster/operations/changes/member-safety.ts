@@ -82,8 +82,9 @@ function revivalOf({ machines, faults }: StoreState, { name, role, cut }: Member
 }
 
 /**
- * Unreachable machines may have a quorum of their own, so `status` never advises a recovery while there are
- * any. By removing one, the user declares it lost.
+ * Returns the advice for a change that is refused for lack of a quorum. Unreachable machines may have a
+ * quorum of their own, so `skedia status` never advises a recovery while any machine is unreachable. A
+ * request to remove such a machine tells us that the user considers it lost.
  */
 function quorumFixes({ members, machines = [] }: StoreState, removed: MemberRow | undefined): readonly Fix[] {
   const status = { command: 'skedia status', why: 'shows how to bring members back' }

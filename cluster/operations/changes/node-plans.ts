@@ -55,7 +55,10 @@ export function planDrain(progress: Progress, node: string): Next {
   })
 }
 
-/** Restarts f1 unless it has the credentials of an existing proxy, which it needs to forward NodePorts. */
+/**
+ * Restarts the forwarder f1 unless it uses the kubeconfig of a proxy that still exists. It needs those
+ * credentials to forward NodePorts.
+ */
 function planFront(facts: Facts, progress: Progress): Next {
   const proxies = numbersOfKind(facts.cluster, 'proxy')
   const args = processOf(facts, 'f1')?.view.args?.join() ?? ''

@@ -12,13 +12,19 @@ import { once, type Step } from '../step.ts'
 export interface RebuildFacts {
   /** Members and apiservers of this machine that the supervisor has not stopped. */
   readonly active: readonly string[]
-  /** The member whose data the new store is to have. Undefined if a backup or another machine has it. */
+  /**
+   * The member whose data goes into the new store. Undefined if the data comes from a backup or from another
+   * machine.
+   */
   readonly survivor: string | undefined
   /** Other machines that are replacing their store too. */
   readonly rivals: readonly string[]
   /** The members to build from the snapshot. */
   readonly founders: readonly string[]
-  /** Other machines may run the old store, or start it again if a disk that seemed lost comes back. */
+  /**
+   * Whether other machines may still run the old store, or start it again if a disk that seemed lost comes
+   * back.
+   */
   readonly hasUnawareMachines: boolean
 }
 
@@ -54,8 +60,8 @@ export function planRebuild(
   { active, survivor, rivals, founders, hasUnawareMachines }: RebuildFacts,
   progress: Progress,
 ): RebuildStep | undefined {
-  // Without a quorum there is no lock. Each machine announces its rebuild before it looks, so one sees the
-  // other.
+  // The store's lock is unavailable without a quorum. Instead, each machine announces its rebuild before it
+  // checks for others, so at least one of two concurrent rebuilds sees the other.
   if (rivals.length > 0 && !progress.isCommitted)
     throw new CliError({
       code: 'E_OPERATION',

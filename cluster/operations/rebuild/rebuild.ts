@@ -71,7 +71,10 @@ interface Parts {
   readonly onNote?: ((note: string) => void) | undefined
 }
 
-/** More writes than a store can sustain. The apiserver accepts 15 digits, which lasts until the year 2286. */
+/**
+ * The rate at which the first revision grows with the time. No store can sustain this many writes. The
+ * apiserver accepts revisions of 15 digits, which lasts until the year 2286.
+ */
 const revisionsPerMs = 100
 const dismissalTimeoutMs = 4_000
 
@@ -176,7 +179,8 @@ class Rebuilder {
       case 'install-members':
         return this.#installMembers()
       case 'start':
-        // The new store needs all of its founders, so their faults end here. The command's result names them.
+        // The new store needs all of its founding members, so their injected faults end here. The command's
+        // result lists those faults.
         await supervisor?.faults.end((fault) =>
           this.#storeUsers().some(({ name }) =>
             processesUnder(supervisor.faults.layout, fault).includes(name),
@@ -281,13 +285,14 @@ class Rebuilder {
       keep(name, bytes)
       this.#write(`${dir}/${name}`, bytes)
     }
-    // The old data opens only with the old token.
+    // Keep a copy of the old `cluster.json`, because the old data can be opened only with the old token.
     keep('cluster.json')
     const cluster = parseClusterFile(files.readText(`${this.#staging}/cluster.json`))
     const { managed } = this.#parts
     if (managed) await managed.update(() => cluster)
     else writeClusterFile(files, dir, cluster)
-    // Unfinished changes concern the old store. A recovery keeps the nodes and certificates.
+    // Drop the unfinished changes, which refer to the old store. A recovery keeps the nodes and certificates,
+    // so it drops only the changes of members and machines.
     new Journal(platform, dir).drop(
       ({ kind }) =>
         kind !== 'rebuild' && (this.#intent.cause !== 'recover' || /^(member|machine)/.test(kind)),

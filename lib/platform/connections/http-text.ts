@@ -50,7 +50,10 @@ export function readText(body: ByteSource, sizeBytesMax: number = bodyBytesMax):
   return readAllText(body, { sizeBytesMax })
 }
 
-/** Passes on the object of each event of a JSON watch, until it ends. @throws NetworkError */
+/**
+ * Calls `onObject` with the object of each event of a JSON watch, until the stream ends.
+ * @throws NetworkError
+ */
 export async function readWatch<T>(body: ByteSource, onObject: (object: T) => void): Promise<void> {
   const decoder = new TextDecoder()
   for (let rest = '', chunk = await body.read(); chunk; chunk = await body.read()) {

@@ -6,7 +6,7 @@ const reserved = 150
 const reservedShare = 1 / 4
 const socketsMin = 16
 
-/** Node raises its soft limit by itself, and only root can raise the hard limit. */
+/** The command that raises the hard limit, which needs root. Node raises its soft limit by itself. */
 export const raiseOpenFilesCommand = 'sudo prlimit --pid $$ --nofile=65536'
 
 /** How many sockets this process may open for its clients. */

@@ -1,7 +1,7 @@
 /** Formats a user's value for a message. */
 import { inspect } from 'node:util'
 
-/** On one line. Unlike JSON, it shows Maps, Sets, bigints and undefined. */
+/** Formats a value on one line. Unlike `JSON.stringify`, it can show Maps, Sets, bigints and undefined. */
 export function showValue(value: unknown): string {
   return inspect(value, { breakLength: Infinity, compact: true, depth: 5 })
 }

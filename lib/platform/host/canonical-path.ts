@@ -29,7 +29,10 @@ export function canonicalPath(files: Pick<Files, 'stat' | 'readLink'>, path: str
 
 export type FileKind = FileStat['type'] | NonNullable<FileStat['special']> | 'nothing'
 
-/** What a path leads to, after symbolic links. A path that cannot be followed leads to nothing. */
+/**
+ * Returns the kind of file at a path, following symbolic links. A path that cannot be resolved gives
+ * `nothing`.
+ */
 export function kindAt(files: Files, path: string): FileKind {
   try {
     const stat = files.stat(canonicalPath(files, path))

@@ -1,7 +1,7 @@
 /**
- * What a process serves, saved so that its successor can serve the same before it reaches the API. The API
- * can rebuild the file, so it is not synced, and one that is damaged or has another version counts as
- * missing.
+ * Saves the data that a process serves, so that after a restart the process can serve the same data before it
+ * has reached the API. The file can be rebuilt from the API, so it is not synced. A file that is damaged or
+ * has another version counts as missing.
  */
 import { messageOf } from '../assert.ts'
 import type { Platform } from '../platform.ts'
@@ -32,8 +32,8 @@ export class LastKnown<T> {
   }
 
   /**
-   * For a value that will overwrite live state. Undefined if the file cannot be written, because on a
-   * read-only disk the earlier process could neither update nor remove it.
+   * Reads a value that will overwrite live state. Returns undefined if the file cannot be written: on a
+   * read-only disk, the previous process could neither update nor remove the file, so the value may be stale.
    */
   readIfWritable(): T | undefined {
     const value = this.read()
@@ -43,8 +43,8 @@ export class LastKnown<T> {
   }
 
   /**
-   * A failure is only logged, because a full disk must not stop traffic. The outdated file is removed, so
-   * that no successor goes back to it.
+   * Saves the value. A failure is only logged, because a full disk must not stop traffic. The outdated file
+   * is then removed, so that the next process does not serve stale data.
    */
   write(value: T): void {
     const text = JSON.stringify({ version: this.#version, value })

@@ -21,19 +21,22 @@ export interface LoopDiskHost {
   readonly processes: Processes
 }
 
-/** What is at the mount point. `replaced` is this disk with an image that has since been moved or deleted. */
+/**
+ * What is mounted at the mount point. `replaced` means this disk, but from an image file that has since been
+ * moved or deleted.
+ */
 type Mount = 'none' | 'own' | 'replaced' | 'foreign'
 
 /** Appended to the name of an image until it is complete. */
 export const unfinishedSuffix = '~'
 
-/** The journal alone takes 4 MiB. */
+/** The smallest disk. The ext4 journal alone takes 4 MiB. */
 const sizeBytesMin = 32 * 1024 * 1024
 /** A large image may have to be copied. */
 const timeoutMs = 600_000
 /** The exit codes of loop-disk.pl for a mount that is not that of the present image. */
 const mountsByExitCode: Readonly<Record<number, Mount>> = { 78: 'foreign', 79: 'replaced' }
-/** A file counts as in use if it was written this shortly before the newest one. */
+/** A file counts as in use if it was last written at most this long before the most recently written file. */
 const inUseMs = 10_000
 /**
  * With these mount options an idle disk does not change its image, which a backup relies on.
@@ -48,7 +51,10 @@ const mountOnce = `mountpoint -q "$1" && exit
     error=$(mount -t ext4 -o loop,noatime,noinit_itable "$0" "$1" 2>&1) && exit
   done
   echo "$error" >&2; exit 1`
-/** `sync FILE` of Rust's coreutils syncs every file system, and would save the unsynced data of all disks. */
+/**
+ * A command that fsyncs one file. `sync FILE` will not do, because in Rust's coreutils it syncs every file
+ * system, which would save the unsynced data of all disks.
+ */
 const fsync = ['perl', '-MIO::Handle', '-e', 'open($f, "<", shift) && $f->sync or die "fsync: $!"'] as const
 
 /** Every method can throw ProcessError and FilesError. */
@@ -87,12 +93,17 @@ export class LoopDisk {
     await this.#whileMounted(() => this.#guarded('run', 'sh', '-c', 'mkdir -p -m 777 data && sync -f .'))
   }
 
-  /** Also brings back a disk that has lost power, and follows an image that has been replaced. */
+  /**
+   * Mounts the disk. This also restores a disk that has lost power, and switches to the new image if the
+   * image was replaced.
+   */
   mount(): Promise<void> {
     return this.#whileMounted(async () => {})
   }
 
-  /** Afterwards, a copy of the image has everything that has been written so far. */
+  /**
+   * Flushes the file system, so that a copy of the image contains everything that has been written so far.
+   */
   async sync(): Promise<void> {
     if ((await this.#findMount()) === 'own' && !this.#isShutDown())
       await this.#run('sync', '-f', this.#mountPoint)
@@ -114,7 +125,7 @@ export class LoopDisk {
     await this.#turns.run(() => this.#guarded('shut-down'))
   }
 
-  /** A disk stays full through a power cut, but not after it has been unmounted. */
+  /** Fills the disk, or frees it again. A disk stays full across a power cut, but not across an unmount. */
   async setFull(isFull: boolean): Promise<void> {
     if (!isFull && (!this.isMounted || this.#isFree())) return
     await this.#whileMounted(() => (isFull ? this.#fill() : this.#free()))
@@ -179,7 +190,7 @@ export class LoopDisk {
    */
   async #attach(): Promise<void> {
     const { files } = this.#host
-    // Fails for a missing image, which flock would create.
+    // Fail here if the image is missing, because flock would create an empty one.
     files.openForReading(this.image).close()
     files.makeDirectory(this.#mountPoint)
     await this.#run('flock', this.image, 'sh', '-c', mountOnce, this.image, this.#mountPoint)
@@ -197,8 +208,9 @@ export class LoopDisk {
   }
 
   /**
-   * Another mount namespace can keep the old file system alive, such as that of a pod which mounts the host's
-   * root. It may still write blocks back, so it keeps the old image and the disk continues in a copy.
+   * Mounts the disk again after a power cut. Another mount namespace, such as that of a pod which mounts the
+   * host's root, can keep the old file system alive. That file system may still write blocks back, so it is
+   * left with the old image, and the disk continues on a copy.
    */
   async #restorePower(): Promise<void> {
     await unmountUnder(this.#host, this.#mountPoint)
@@ -216,8 +228,9 @@ export class LoopDisk {
   }
 
   /**
-   * fallocate runs out of space, but on ext4 the file keeps the blocks that it got. A disk that is full
-   * already is not touched, because a backup needs its image to stay the same.
+   * Fills the disk with the ballast file. fallocate fails with ENOSPC, but on ext4 the file keeps the blocks
+   * that it got. A disk that is already full is not touched, because a backup needs the image to stay
+   * unchanged.
    */
   async #fill(): Promise<void> {
     const script = `[ "$(stat -f -c %a .)" = 0 ] && exit
@@ -227,7 +240,8 @@ export class LoopDisk {
   }
 
   /**
-   * Empties the ballast, but only if needed: its sync commits the journal, with the user's unsynced changes.
+   * Empties the ballast file, unless it is empty already. Syncing that file commits the journal, which also
+   * makes the user's unsynced changes durable.
    */
   async #free(): Promise<void> {
     if (!this.#isFree()) await this.#guarded('run', 'sh', '-c', ': >ballast && "$0" "$@" ballast', ...fsync)
@@ -272,7 +286,7 @@ export async function tryLoopDisk(host: LoopDiskHost, directory: string): Promis
     await disk.flipBit()
     return undefined
   } catch (error) {
-    // The message of a ProcessError begins with the whole script.
+    // Prefer stderr, because the message of a ProcessError begins with the whole script.
     const reason = (error instanceof ProcessError && error.result?.stderr.trim()) || messageOf(error)
     return `loop devices that root may mount and shut down (a container must be privileged), but a trial failed: ${reason}`
   } finally {

@@ -75,7 +75,8 @@ export async function unmountUnder(
   if (mounts.length === 0) return
   for (let from = 0; from < mounts.length; from += unmountBatchSize) {
     const args = ['-l', ...mounts.slice(from, from + unmountBatchSize)]
-    // umount fails for a mount that is already gone, so the mount table decides.
+    // umount fails for a mount that is already gone, so ignore its exit code and check the mount table
+    // afterwards.
     await processes.run({ command: 'umount', args, timeoutMs: unmountTimeoutMs, allowFailure: true })
   }
   const [remaining] = mountPointsUnder(files, path)

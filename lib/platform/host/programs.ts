@@ -2,8 +2,8 @@
  * The programs that real containers need, the packages that provide them, and how they are found. The setup
  * script, `doctor`, the supervisor and the kubelet all use this table. The control plane needs none of them.
  *
- * It leaves out the programs of what a host may have anyway, such as systemd, firewalld or a block device's
- * file system. Skedia runs them only where that is present.
+ * The table omits the tools of optional parts of a host, such as systemd, firewalld or a block device's file
+ * system. Skedia runs those tools only on a host that has the part.
  */
 import { canonicalPath } from './canonical-path.ts'
 import type { Files } from '../files.ts'
@@ -22,7 +22,7 @@ export interface Program {
    */
   readonly need: 'kubelet' | 'cluster' | 'rootless' | 'core' | 'feature'
   readonly purpose: string
-  /** One for each of `managers`, or one for all. */
+  /** The package name for each of `managers`, or a single name that is valid for all of them. */
   readonly packages: readonly string[]
 }
 
@@ -83,7 +83,10 @@ export function hasProgram(files: Files, env: Environment, name: string): boolea
   return pathsOf(files, env, name).length > 0
 }
 
-/** Nix puts the plugins on the PATH. They are recognized by `host-local`, as iproute2 has a `bridge` too. */
+/**
+ * Returns the directories that may hold the CNI plugins. Nix puts the plugins on the PATH, where their
+ * directory is recognized by `host-local`, because iproute2 also has a program named `bridge`.
+ */
 export function cniDirectories(files: Files, env: Environment): readonly string[] {
   const onPath = searchPath(env).filter((directory) => files.exists(`${directory}/host-local`))
   return ['/usr/lib/cni', '/usr/libexec/cni', '/opt/cni/bin', ...onPath]

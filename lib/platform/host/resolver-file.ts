@@ -45,7 +45,7 @@ export function nameServersIn(text: string): readonly string[] {
     .filter(isDefined)
 }
 
-/** Reachable from this network namespace alone. */
+/** Whether the address is a loopback address, which other network namespaces cannot reach. */
 export function isLoopback(address: string): boolean {
   return address.startsWith('127.') || address === '::1'
 }

@@ -12,8 +12,8 @@
 let counts: Map<string, number> | undefined
 
 /**
- * Counts one occurrence if `condition` holds, and otherwise notes that the run came close. Outside the
- * simulation this costs one comparison.
+ * Counts one occurrence if `condition` holds. Otherwise it records only that the call was reached. Outside
+ * the simulation this costs one comparison.
  */
 export function sometimes(name: string, condition: boolean = true): void {
   counts?.set(name, (counts.get(name) ?? 0) + Number(condition))

@@ -13,14 +13,17 @@ export type RequestStage =
   | 'encoding'
   | 'store'
 
-/** Ends a stage of one request. `store` has the revision that was written, if any. */
+/**
+ * Records the end of a stage of one request. For the stage `store`, pass the revision that was written, if
+ * any.
+ */
 export type Lap = (stage: RequestStage, revision?: number) => void
 
 export interface Mark {
   /**
-   * For a request, `id` is its audit id, and the `value` of `received` is its method and path. In a store
-   * member, `id` is a log index that stands for all entries up to it. `written` and `synced` share the WAL's
-   * sequence number as their `value`, and that of `applied` is the revision.
+   * For a request, `id` is the audit id, and the `value` of `received` is the method and path. In a store
+   * member, `id` is a log index, and the mark covers all entries up to that index. The `value` of `written`
+   * and `synced` is the WAL's sequence number, and the `value` of `applied` is the revision.
    */
   readonly name:
     | 'received'
@@ -49,7 +52,10 @@ export interface TimelineEvents {
   readonly spans: Span[]
 }
 
-/** Events beyond this count are dropped. Encoding more would block a store member for over a heartbeat. */
+/**
+ * Events beyond this count are dropped. Encoding more would block a store member for longer than a heartbeat
+ * interval.
+ */
 const eventsMax = 50_000
 
 export class Timeline {
@@ -60,7 +66,10 @@ export class Timeline {
     return recording !== undefined && recording.nowMs() < recording.untilMs
   }
 
-  /** `nowMs` must be the same clock in all processes whose events are compared. @throws if it is recording */
+  /**
+   * Starts recording. `nowMs` must be the same clock in all processes whose events are compared.
+   * @throws if a recording is already in progress
+   */
   start(nowMs: () => number, durationMsMax: number): void {
     if (this.isRecording) throw new Error('another profile is being recorded')
     this.#recording = { marks: [], spans: [], nowMs, untilMs: nowMs() + durationMsMax }

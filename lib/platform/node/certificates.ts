@@ -110,7 +110,7 @@ interface Issuer {
   readonly keyIdentifier: Extension
 }
 
-/** Reading a CA costs as much as issuing a certificate. */
+/** Caches parsed CAs, because parsing a CA costs as much as issuing a certificate. */
 const issuers = new WeakMap<CertificateAuthority, Promise<Issuer>>()
 
 async function readIssuer(authority: CertificateAuthority): Promise<Issuer> {

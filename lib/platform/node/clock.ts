@@ -33,7 +33,10 @@ export function machineMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000
 }
 
-/** An idle process reads the file at almost every wake-up, so each thread keeps it open. */
+/**
+ * The descriptor of the schedstat file. An idle process reads the file at almost every wake-up, so each
+ * thread keeps it open.
+ */
 let schedstat: number | undefined
 const line = Buffer.alloc(64)
 
@@ -45,7 +48,8 @@ function readCpuWaits(): CpuWaits {
     const [, waitedNs, count] = line.toString('latin1', 0, length).split(' ')
     return { count: Number(count) || 0, totalMs: Number(waitedNs) / 1e6 || 0 }
   } catch {
-    // Other systems do not report it. Timeouts then adapt only to round trips and to their own expiry.
+    // Systems other than Linux do not report CPU waits. Timeouts there adapt only to round trips and to
+    // earlier timeouts.
     return { count: 0, totalMs: 0 }
   }
 }

@@ -5,7 +5,10 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
-/** V8 would otherwise let the heap grow to several times its last live size before it collects. */
+/**
+ * Runs a full garbage collection. V8 would otherwise let the heap grow to several times its last live size
+ * first.
+ */
 export function collectGarbage(): void {
   setFlagsFromString('--expose-gc')
   runInNewContext('gc()')

@@ -111,7 +111,8 @@ export function createNodeDisk(): Disk {
     ...fileTree,
     open: (path, options = {}) => openFile(path, options),
     readFile: (path) => guarded('read', path, () => new Uint8Array(fs.readFileSync(path))),
-    // The directory's lock admits one writer, so the next call can overwrite what a crash has left.
+    // The temporary file can have a fixed name, because the directory's lock admits only one writer. The next
+    // call overwrites a file that a crash has left.
     replaceFile: (path, bytes) =>
       guarded('replace', path, () => replace(path, bytes, { temporary: `${path}.new`, isDurable: true })),
     list: (directory) =>

@@ -30,7 +30,10 @@ export function spaceAt(path: string): Space | undefined {
   }
 }
 
-/** After an error, ext4 refuses writes but stays mounted read-write, so only an attempt can tell. */
+/**
+ * Tests whether the file system refuses writes, by attempting a change that has no effect. The mount flags do
+ * not tell, because after an error ext4 refuses writes but stays mounted read-write.
+ */
 function refusesChanges(path: string): boolean {
   try {
     chownSync(path, -1, -1)

@@ -2,9 +2,15 @@
 import { getHeapStatistics } from 'node:v8'
 import { collectGarbage } from './collect-garbage.ts'
 
-/** V8 gives up when its collections leave the heap 80% full. */
+/**
+ * The share of the heap that live data may fill. V8 aborts the process when its collections leave the heap
+ * 80% full.
+ */
 const usableShare = 0.75
-/** Garbage may fill the heap this far, so that a heap near its usable size is not collected on every call. */
+/**
+ * A collection is forced only above this share. The margin over `usableShare` avoids a collection on every
+ * call when the heap is nearly full.
+ */
 const collectedShare = 0.85
 /** The part of the limit that is reserved for young objects. */
 const youngBytes = 48 * 2 ** 20

@@ -6,7 +6,7 @@ import { createRequire } from 'node:module'
 import type { Level } from 'level'
 import { messageOf } from '../assert.ts'
 
-/** It needs Python, make and a C++ compiler. */
+/** The command that builds the addon from source. It needs Python, make and a C++ compiler. */
 export const levelBuildCommand = 'npm rebuild classic-level --ignore-scripts=false'
 
 export class LevelUnavailable extends Error {

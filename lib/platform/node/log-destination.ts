@@ -1,6 +1,6 @@
 /**
- * Appends log lines to a file without ever blocking or failing the process, so that a full or hung disk under
- * its log costs only the log. SIGKILL loses the lines that wait for the write in flight.
+ * Appends log lines to a file without ever blocking or failing the process, so that a full or hung disk loses
+ * only log lines. SIGKILL loses the lines that are queued behind the write in flight.
  */
 import { write, writeSync } from 'node:fs'
 

@@ -120,7 +120,8 @@ function seriesOf(family: Family, labels: Labels | undefined): Series {
   let { trie } = family
   for (const name in labels) {
     trie.name ??= name
-    // Callers nearly always pass labels in the same order, so a name needs its own level only if it differs.
+    // Callers nearly always pass labels in the same order, so the trie has a level for a label's name only
+    // where the order differs.
     if (trie.name !== name) trie = childOf(childOf(trie, undefined), name)
     trie = childOf(trie, labels[name] ?? '')
   }

@@ -1,13 +1,16 @@
 /**
- * Refuses the mocks of a user's tests that reach into Node itself. `bin/library-scope.js` isolates the
- * library from all others. Each function throws an Error that names the mock and says how to avoid it.
+ * Detects mocks in a user's tests that replace parts of Node itself. `bin/library-scope.js` isolates the
+ * library from all other mocks. Each function throws an Error that names the mock and says how to avoid it.
  */
 import { existsSync } from 'node:fs'
 import { messageOf } from '../assert.ts'
 import { fetchText } from '../connections/http-text.ts'
 import type { Platform } from '../platform.ts'
 
-/** The timers of node:test are bound functions, and do not reveal the real ones that they replace. */
+/**
+ * Refuses the fake timers of node:test. They are recognized as bound functions, and give no access to the
+ * real timers that they replace.
+ */
 export function requireRealTimers({ isVirtual }: { readonly isVirtual: boolean }): void {
   const needed = isVirtual ? [setImmediate] : [setImmediate, setTimeout]
   if (needed.some(({ name }) => name.startsWith('bound ')))
@@ -17,7 +20,7 @@ export function requireRealTimers({ isVirtual }: { readonly isVirtual: boolean }
 
 /** Node's sockets hang under a fake `process.nextTick`, unless the fake clock advances by itself. */
 export function requireRealNextTick(): void {
-  // In the library, the bare name `process` always has the real function.
+  // Use `globalThis.process`, because in the library the bare name `process` always has the real `nextTick`.
   const clock: { attachedInterval?: unknown } | undefined = Reflect.get(globalThis.process.nextTick, 'clock')
   if (clock !== undefined && clock.attachedInterval === undefined)
     throw new Error(
@@ -25,7 +28,10 @@ export function requireRealNextTick(): void {
     )
 }
 
-/** Looks for a file that must exist, and sends a request to this process itself. */
+/**
+ * Detects mocks of the file system and of HTTP. It looks for a file that must exist, and sends a request to a
+ * listener in this process.
+ */
 export async function requireRealIo(platform: Platform): Promise<void> {
   if (!existsSync(process.execPath))
     throw new Error('node:fs is mocked, as by mock-fs; start the cluster before you mock the file system')

@@ -34,12 +34,12 @@ export function createOwnedDirectory(kind: string): string {
   return path
 }
 
-/** If `path` is such a directory, hands it over to the user, so that it is never taken for abandoned. */
+/** If `path` is an owned directory, marks it as kept, so that it is never considered abandoned. */
 export function keepOwnedDirectory(path: string): void {
   if (ownedPath.test(path)) writeFileSync(`${path}/${keptMarker}`, '')
 }
 
-/** The paths in the temporary directory whose names are of this module, of all kinds or of one. */
+/** Returns the owned directories in the temporary directory: those of one kind, or by default all. */
 export function listOwnedDirectories(kind = ''): readonly string[] {
   try {
     const parent = realpathSync(tmpdir())
@@ -57,7 +57,8 @@ export function findAbandoned(kind: string): readonly string[] {
 
 /**
  * - `abandoned`: this user created `path`, which need not exist any more, in a process that has ended.
- * - `unproven`: the name says so, but has no checksum, like those of releases up to 0.9.0. It may be a copy.
+ * - `unproven`: the name indicates the same, but has no checksum, as in releases up to 0.9.0. The directory
+ * may be a copy.
  * - `kept`: anything else.
  */
 export function abandonmentOf(path: string): 'abandoned' | 'unproven' | 'kept' {
@@ -80,7 +81,10 @@ function checksumOf(stem: string, inode: number): string {
   return crc32(`${stem} ${inode}`).toString(36).padStart(checksumLength, '0').slice(-checksumLength)
 }
 
-/** Containers and machines can share a directory, and the pid of one means nothing in another. */
+/**
+ * Identifies this host and pid namespace. Containers and machines can share a directory, and a pid from one
+ * of them means nothing in another.
+ */
 function processTableId(): string {
   const namespace = existsSync('/proc/self/ns/pid') ? readlinkSync('/proc/self/ns/pid') : ''
   return crc32(hostname() + namespace).toString(36)

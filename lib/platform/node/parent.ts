@@ -1,7 +1,7 @@
 /** The child's side of `dieWithParent`: standard input closes when the parent exits for any reason. */
 
 /**
- * Calls `onGone` once, when the process that spawned this one has ended. `onLine` gets what that one sends.
+ * Calls `onGone` once, when the parent process has ended. `onLine` receives each line that the parent sends.
  */
 export function watchParent(onGone: () => void, onLine?: (line: string) => void): void {
   let isGone = false

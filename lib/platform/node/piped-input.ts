@@ -3,7 +3,10 @@ import { createReadStream, createWriteStream, mkdtempSync, rmSync, statSync } fr
 import { tmpdir } from 'node:os'
 import { pipeline } from 'node:stream/promises'
 
-/** Calls `use` with `path`, or with a private copy of what it delivers. */
+/**
+ * Calls `use` with `path`. If `path` is standard input or a pipe, `use` gets a temporary file with its
+ * content instead.
+ */
 export async function withInputFile<T>(path: string, use: (file: string) => Promise<T>): Promise<T> {
   const isStdin = path === '-' || path === '/dev/stdin'
   if (!isStdin && !isPipe(path)) return await use(path)

@@ -10,13 +10,15 @@ const listeners = new Set<(cause: string) => void>()
 export function beforeProcessEnds(listener: (cause: string) => void): () => void {
   if (!process.listeners('exit').includes(onExit)) {
     process.on('exit', onExit)
-    // Other libraries also end the process only if theirs is the last handler, so this one must go first.
+    // This handler must run first. Other libraries, like this one, end the process only if their handler is
+    // the last one left.
     for (const signal of signals) process.prependListener(signal, onSignal)
   }
   listeners.add(listener)
   return () => {
     listeners.delete(listener)
-    // Node drops a pending signal with its last handler, so the event loop must poll once before that.
+    // Node drops a pending signal when its last handler is removed, so let the event loop poll once before
+    // the handlers are removed.
     setImmediate(() => setImmediate(removeUnusedHandlers))
   }
 }
@@ -44,7 +46,10 @@ function onSignal(signal: NodeJS.Signals): void {
   if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)
 }
 
-/** Unlike a process warning, this is printed even if the process ends in the same turn. */
+/**
+ * Prints a line to stderr. Unlike a process warning, the line appears even if the process ends in the same
+ * turn of the event loop.
+ */
 export function printNow(line: string): void {
   process.stderr.write(`${line}\n`)
 }

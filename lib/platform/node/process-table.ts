@@ -34,7 +34,10 @@ function readStat(pid: number): readonly string[] {
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')
 }
 
-/** The state is the main thread's. Files, locks and ports stay open until the last thread has exited. */
+/**
+ * Whether all threads of the process have exited. The state in `stat` describes only the main thread, but
+ * files, locks and ports stay open until the last thread has exited.
+ */
 function hasEnded(fields: readonly string[]): boolean {
   const state = fields[0]
   const threadCount = Number(fields[17])
@@ -106,7 +109,10 @@ export function adoptProcess(pid: number, pollMs: number): ChildProcess {
   return { pid, exited, kill, onLine: () => {} }
 }
 
-/** The first process of a container often reaps no orphans. */
+/**
+ * A process that has ended can remain a zombie, because the first process of a container often does not reap
+ * orphans.
+ */
 function isZombie(pid: number): boolean {
   try {
     return hasEnded(readStat(pid))

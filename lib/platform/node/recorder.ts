@@ -19,7 +19,8 @@ export function createFileRecorder(path: string): Recorder {
   const append = async (text: string): Promise<void> => {
     const found = await stat(path).catch(() => mkdir(directory).catch(() => undefined))
     if (!found || found.size + text.length <= recordBytesMax) return appendFile(path, text)
-    // A reader that finds no event with this time knows that the previous file has been discarded.
+    // The new file begins with the time of the old file's last event. A reader that finds no event with that
+    // time knows that the old file has been discarded.
     const atMs = Number((await readFile(path, 'utf8')).match(/(?<="atMs":)[\d.]+/g)?.at(-1) ?? 0)
     await rename(path, `${path}.1`)
     await appendFile(path, `${JSON.stringify({ process: name, type: 'rotated', atMs })}${text}`)
@@ -53,7 +54,7 @@ function preciseWallClock(): () => number {
     const earliestMs = Date.now()
     const elapsedMs = performance.now()
     const latestMs = Date.now() + 1
-    // The origin moves when the wall clock steps or the machine sleeps.
+    // Adjust the origin, which becomes wrong when the wall clock steps or the machine sleeps.
     originMs = Math.min(Math.max(originMs, earliestMs - elapsedMs), latestMs - elapsedMs)
     return Math.round((originMs + elapsedMs) * 1000) / 1000
   }

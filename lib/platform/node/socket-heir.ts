@@ -5,7 +5,10 @@ import { fstatSync, readdirSync } from 'node:fs'
 import { createConnection } from 'node:net'
 import type { Address } from '../network.ts'
 
-/** The heir is cat(1), which reads only the connection to `owner`, and exits at its end. */
+/**
+ * Passes all sockets to a cat(1) process, which keeps them open. It reads only the connection to `owner`, and
+ * exits when that connection ends.
+ */
 export async function bequeathSockets(owner: Address): Promise<void> {
   const input = createConnection(owner)
   await once(input, 'connect')

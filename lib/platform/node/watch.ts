@@ -4,7 +4,10 @@ import { warn } from './warnings.ts'
 
 const pollMs = 250
 
-/** Editors and bundlers share these limits. Here ENOSPC does not mean a full disk (inotify_add_watch(2)). */
+/**
+ * The inotify limit that each error code stands for. Editors and bundlers use up the same limits. Here ENOSPC
+ * does not mean a full disk (inotify_add_watch(2)).
+ */
 const limits: Readonly<Record<string, string>> = {
   ENOSPC: 'fs.inotify.max_user_watches',
   EMFILE: 'fs.inotify.max_user_instances',
@@ -29,7 +32,7 @@ export function watchPath(path: string, onChange: () => void): { close(): void }
   }
 }
 
-/** Changes with the file, or with any entry of the directory. */
+/** Returns a text that changes whenever the file, or any entry of the directory, changes. */
 function versionOf(path: string): string {
   try {
     const entries = fs.statSync(path).isDirectory()

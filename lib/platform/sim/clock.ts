@@ -3,7 +3,10 @@ import type { Clock, Timer, TimerPurpose } from '../clock.ts'
 import { SlowdownMeter } from '../timeouts/slowdown.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 
-/** A timer that was set on a slow clock notices within this time that the clock is right again. */
+/**
+ * A timer that was set while the clock ran slow is checked this often, so that it notices when the rate is
+ * normal again.
+ */
 const recheckUs = 50_000
 
 export class SimClock {
@@ -14,7 +17,7 @@ export class SimClock {
   readonly #loop: EventLoop
   readonly #startMs: number
   #rate = 1
-  /** The loop's and the local times at the last change of the rate. */
+  /** The event loop's times and this machine's local times at the last change of the rate. */
   #since = { trueUs: 0, localUs: 0, livenessUs: 0, localLivenessUs: 0 }
 
   /** `startMs`: what the wall clock shows when the world begins. */
@@ -23,7 +26,7 @@ export class SimClock {
     this.#startMs = startMs
   }
 
-  /** Local time per true time, for both clocks and all timers. */
+  /** How fast local time passes relative to true time. The rate applies to both clocks and to all timers. */
   get rate(): number {
     return this.#rate
   }

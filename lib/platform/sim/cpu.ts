@@ -27,7 +27,10 @@ export class SimCpu {
     return this.#waits
   }
 
-  /** How long an event that is due must wait. If the result is 0, it runs now and is charged. */
+  /**
+   * Returns how long a due event must wait for the CPU. If the result is 0, the event runs now, and its cost
+   * is deducted from the time slice.
+   */
   admit(nowUs: number): number {
     if (nowUs < this.#turnUs) return this.#turnUs - nowUs
     const loops = this.#busyLoops()

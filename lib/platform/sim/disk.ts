@@ -16,7 +16,7 @@ interface PendingWrite {
 
 /** A file's current contents, its durable contents, and the pending writes between them. */
 export class Inode {
-  // Only `files.ts` uses these five. They are durable with the name.
+  // Only `files.ts` uses these five fields. They become durable together with the file's directory entry.
   type: FileStat['type'] = 'file'
   mode = 0o600
   modifiedMs = 0
@@ -56,7 +56,8 @@ export class Inode {
     next.set(this.current.subarray(0, Math.min(sizeBytes, this.sizeBytes)))
     this.current = next
     this.sizeBytes = sizeBytes
-    // Journalled with the next sync; modelled as durable at once, as ext4's ordered mode nearly is.
+    // A real truncation is journalled with the next sync. The model makes it durable at once, which is close
+    // to ext4's ordered mode.
     this.durable = next.slice()
     this.pending = []
   }
@@ -174,7 +175,10 @@ export class SimDisk {
     this.#journal = []
   }
 
-  /** Copies what is below `directory`. Returns a function that durably puts the copy back, or elsewhere. */
+  /**
+   * Copies everything below `directory`. Returns a function that durably restores the copy, at the same path
+   * or at another.
+   */
   saveCopy(directory = ''): (to?: string) => void {
     const saved = this.entriesAt(directory).map(
       ([path, inode]) => [path.slice(directory.length), inode.copy()] as const,

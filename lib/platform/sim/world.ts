@@ -220,7 +220,10 @@ export class SimWorld {
     return true
   }
 
-  /** Like `runUntil`. @throws Error with the last log lines, where that would return false */
+  /**
+   * Like `runUntil`.
+   * @throws Error with the last log lines, in the cases in which `runUntil` returns false
+   */
   async until(condition: () => boolean, what: string, timeoutMs = 60_000, stepMs?: number): Promise<void> {
     if (await this.runUntil(condition, timeoutMs, stepMs)) return
     const log = this.logLines.slice(-20).join('\n')

@@ -4,7 +4,10 @@
  */
 import fc from 'fast-check'
 
-/** Far above what any parser needs for a few kilobytes, and far below what a trusted length field costs. */
+/**
+ * The CPU limit for one input. It is far above what a parser needs for a few kilobytes, and far below what a
+ * parser spends if it trusts a corrupted length field.
+ */
 const cpuMsMax = 2_000
 const growthBytesMax = 128 * 1024 * 1024
 
@@ -82,7 +85,7 @@ export function slowestRepetition(
     const found = [/[^]/g, /\W+\w*/g, /\w*\W/g, /.*\n/g, /[^]+/g].flatMap((pattern) => [
       ...text.matchAll(pattern),
     ])
-    // One letter stands for all letters, and one digit for all but zero.
+    // Keep one piece of each shape. All letters count as the same, and so do all digits except zero.
     const distinct = new Map(
       found.map((match) => [match[0].replace(/[a-z]+/gi, 'a').replace(/[1-9]+/g, '1'), match]),
     )

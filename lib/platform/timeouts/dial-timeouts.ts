@@ -1,9 +1,10 @@
 /**
  * The timeouts of a connection that is redialed until it succeeds.
  *
- * The kernel answers a TCP connect however slow the process is, and an attempt costs nothing, so its limit
- * stays short and a healed partition is noticed at once. The handshakes after it cost both sides CPU. Their
- * limit doubles with each timeout, or a slow peer would be kept busy with handshakes that nobody waits for.
+ * The kernel answers a TCP connect however slow the process is, and an attempt costs nothing. The connect
+ * timeout therefore stays short, and a healed partition is noticed at once. The handshakes that follow cost
+ * both sides CPU. The handshake timeout doubles each time that it expires, because otherwise a slow peer
+ * would be kept busy with handshakes that nobody waits for.
  */
 import { type Clock, DeadlineExceeded } from '../clock.ts'
 import { backoffMs, deadlinesMs } from './liveness.ts'

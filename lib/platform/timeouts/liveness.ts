@@ -23,7 +23,10 @@ export const deadlinesMs = {
   request: 10_000,
 } as const
 
-/** How long a peer may be silent before it is pinged, by what depends on it. */
+/**
+ * How long a peer may be silent before it is pinged, depending on whether requests, only watches or nothing
+ * is waiting for that peer.
+ */
 export const silencesMs = { requests: 300, watches: 1000, nothing: 5000 } as const
 
 export interface BackoffPolicy {
@@ -69,7 +72,10 @@ export class Backoff {
 }
 
 export interface MonitoredPeer {
-  /** The silence before a ping; see `silencesMs`. Undefined suspends the detector until `expect`. */
+  /**
+   * How long the peer may be silent before a ping; see `silencesMs`. Undefined suspends the detector until
+   * the next call of `expect`.
+   */
   silenceMs(): number | undefined
   slowdown(): number
   ping(): void
@@ -149,7 +155,7 @@ export class FailureDetector {
   }
 }
 
-/** Tells work that keeps failing from work that is merely being retried. */
+/** Distinguishes work that has been failing for a long time from work that has only needed a few retries. */
 export class StallRecord {
   readonly #clock: Clock
   #failure: { readonly sinceMs: number; readonly reason: string; readonly count: number } | undefined
@@ -187,8 +193,8 @@ export class StallRecord {
 }
 
 /**
- * Returns the log level for a peer that does not serve. A process starts together with those it depends on,
- * so at first that is no cause for a warning.
+ * Returns a function that gives the log level for an unavailable peer. A process starts at the same time as
+ * the peers that it depends on, so an unavailable peer is no cause for a warning at first.
  */
 export function absenceLevel(clock: Clock): () => 'info' | 'warn' {
   const startMs = clock.monotonicMs()

@@ -14,13 +14,22 @@ import type { Clock } from '../clock.ts'
 export const slowdownMax = 40
 /** The mean wait for a CPU that the unstretched timeouts tolerate. */
 const toleratedWaitMs = 40
-/** Each further wait of this length adds 1 to the slowdown. One costly event can take many waits in a row. */
+/**
+ * Each further `waitPerStepMs` of mean wait adds 1 to the slowdown. The step is small, because one costly
+ * event can wait for the CPU many times in a row.
+ */
 const waitPerStepMs = 6
-/** Less than the shortest timeout, so that a wait which made it expire is always seen. */
+/**
+ * The sampling interval is less than the shortest timeout, so that a CPU wait which made a timeout expire is
+ * always measured.
+ */
 const sampleEveryMs = 200
 /** The slowdown rises at once and falls slowly, because the load of a machine comes in bursts. */
 const halfLifeMs = 10_000
-/** A long timeout already has room for many waits, so it grows only as fast as one of this length. */
+/**
+ * A long timeout already has room for many CPU waits, so no timeout grows by more than this for each step of
+ * the slowdown.
+ */
 const growthMsMax = 2000
 
 /** Totals since the thread started. */
@@ -44,7 +53,7 @@ export class SlowdownMeter {
     if (nowMs - this.#sampledMs >= sampleEveryMs) {
       const before = this.#last ?? { count: 0, totalMs: 0 }
       const waits = this.#read()
-      // One more in the divisor, so that a single long wait counts for half.
+      // Add 1 to the divisor, so that a single long wait counts only half.
       const meanMs = (waits.totalMs - before.totalMs) / Math.max(1, waits.count - before.count + 1)
       this.#waitMs = Math.max(meanMs, this.#waitMs * 0.5 ** ((nowMs - this.#sampledMs) / halfLifeMs))
       this.#last = waits
@@ -59,15 +68,15 @@ export function toSlowdown(ratio: number): number {
   return Math.max(1, Math.min(slowdownMax, Math.floor(ratio)))
 }
 
-/** Stretches a timeout. Of two timeouts, the longer one remains the longer one. */
+/** Lengthens a timeout according to the slowdown. The order of any two timeouts is preserved. */
 export function stretchMs(timeoutMs: number, slowdown: number): number {
   return timeoutMs + (slowdown - 1) * Math.min(timeoutMs, growthMsMax)
 }
 
 /**
- * A clock whose timers are stretched, for `withDeadline` and `sleep`. A timer follows changes of the
- * slowdown, so it also covers one that begins while it is running.
- * @param remoteSlowdown that of the party being waited for, if it is known
+ * Returns a clock whose timers are stretched, for `withDeadline` and `sleep`. A timer follows changes of the
+ * slowdown, so it also allows for a slowdown that begins while the timer is running.
+ * @param remoteSlowdown the slowdown of the peer that is being waited for, if it is known
  */
 export function stretched(clock: Clock, remoteSlowdown: () => number = () => 1): Clock {
   const slowdown = (): number => Math.max(clock.slowdown(), remoteSlowdown())

@@ -1,6 +1,6 @@
 /**
- * Tells traffic from the background of an idle cluster, which renews a few Leases every second. Failures are
- * looked for often under traffic, and rarely otherwise.
+ * Distinguishes real traffic from the background load of an idle cluster, which renews a few Leases every
+ * second. Failure detectors check often while there is traffic, and rarely otherwise.
  */
 
 /** More than one request in this time, sustained, is traffic. */

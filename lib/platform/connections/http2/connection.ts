@@ -79,7 +79,7 @@ export class Http2Connection implements StreamOwner {
   #peerWindowBytes = defaultWindowBytes
   #unacknowledgedBytes = 0
   #headBytes = 0
-  /** The sender's count of drained bytes at the last queue overflow. */
+  /** The value of `sender.takenBytes` at the last queue overflow. */
   #takenBytes = 0
   /** Streams that the peer reset, minus those that ended normally. */
   #rapidResets = 0

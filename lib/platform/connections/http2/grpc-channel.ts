@@ -27,7 +27,7 @@ const waitingMax = 65_536
 /** The limit on cached `:path` header fields. */
 const pathsMax = 256
 
-/** What a transport reports to its user. */
+/** The events that a transport reports to the HTTP/2 connection above it. */
 export interface TransportEvents {
   receive(bytes: Uint8Array): void
   transportDrained(): void
@@ -91,7 +91,7 @@ class ClientCall implements GrpcClientStream, StreamHandler {
     this.#fields = fields
   }
 
-  /** It has ended, or was cancelled. */
+  /** Whether the call has ended or was cancelled. */
   get isOver(): boolean {
     return this.#isOver
   }

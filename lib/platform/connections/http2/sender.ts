@@ -97,7 +97,10 @@ export class Http2Sender {
     } while (sent < block.length)
   }
 
-  /** The total of queued bytes that have been sent, except by a write that overflowed the queue. */
+  /**
+   * The total number of queued bytes that have been sent, which shows whether the peer is reading. Bytes sent
+   * by a write that overflowed the queue are not counted.
+   */
   get takenBytes(): number {
     return this.#takenBytes
   }
@@ -124,7 +127,8 @@ export class Http2Sender {
     this.#schedule(stream)
     // A single response may have any size, but unread responses must not pile up.
     if (stream.queuedBytes > queuedShareBytes && this.#queuedBytes - stream.queuedBytes > queuedBytesMax) {
-      // A peer accepts each stream's initial window without reading, so this write shows no progress.
+      // A peer accepts each stream's initial window without reading, so the bytes of this write do not prove
+      // that the peer is reading.
       this.#takenBytes = takenBytes
       this.#onUnread(stream)
     }

@@ -32,7 +32,8 @@ export function wrapSocket(socket: Socket, head?: Uint8Array): ByteConnection {
   socket.pause()
   socket.on('data', (chunk) => {
     chunks.push(chunk)
-    // A reader that keeps up is spared the cost of pausing and resuming for each chunk.
+    // Pause only if no reader is waiting. A reader that keeps up then avoids a pause and a resume for each
+    // chunk.
     if (wake === undefined) socket.pause()
     signal()
   })

@@ -1,6 +1,6 @@
 /**
- * HTTP/1.1 has no ping, so a server is asked for a TLS handshake on a second connection. A frozen process is
- * the one whose kernel accepts that connection, but which never answers on it.
+ * HTTP/1.1 has no ping, so the client pings a server by starting a TLS handshake on a second connection. If
+ * the server's process is frozen, its kernel accepts that connection, but the handshake gets no answer.
  */
 import type { Agent } from 'node:http'
 import type { Socket } from 'node:net'
@@ -33,13 +33,16 @@ export function handshakePings(agent: Agent & { readonly options: object }): (ur
   }
 }
 
-/** A connection that fails proves nothing: the server may be draining, or a policy may refuse new flows. */
+/**
+ * Resolves with true if the server accepts the connection and then never answers. A connection that fails is
+ * no evidence of a frozen server, which may be draining, or behind a policy that refuses new flows.
+ */
 function staysSilent(socket: Socket): Promise<boolean> {
   return new Promise<boolean>((resolve) => {
     socket.unref().on('error', () => resolve(false))
     socket.once('secureConnect', () => resolve(false))
     setTimeout(() => socket.connecting && resolve(false), deadlinesMs.call).unref()
-    // Longer than any stream waits for the answer, unless this machine is very slow.
+    // This is longer than any stream waits for the ping's answer, unless this machine is very slow.
     setTimeout(resolve, 2 * quietMs, true).unref()
   }).finally(() => setImmediate(() => socket.destroy()))
 }

@@ -12,7 +12,7 @@
  */
 import type { Socket } from 'node:net'
 
-/** As Node's own handshake timeout. */
+/** The same as Node's own handshake timeout. */
 const idleMsMax = 120_000
 /** A ClientHello has at most 64 KiB, and a client sends nothing else before the server responds. */
 const helloBytesMax = 64 * 1024
@@ -27,13 +27,15 @@ interface Waiter {
 
 export class HandshakeQueue {
   readonly #handshake: (socket: Socket) => void
-  /** In order of their turns. None is empty. */
+  /**
+   * The waiting connections by kind of client, in the order in which the kinds take turns. No list is empty.
+   */
   readonly #kinds = new Map<string, Waiter[]>()
   #isScheduled = false
   #hasAccepted = false
   #deferrals = 0
 
-  /** `handshake` receives a socket from which nothing appears to have been read. */
+  /** `handshake` receives each socket with its ClientHello put back, as if nothing had been read from it. */
   constructor(handshake: (socket: Socket) => void) {
     this.#handshake = handshake
   }

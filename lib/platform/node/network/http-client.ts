@@ -172,7 +172,7 @@ function createPool(
   const reuse = { keepAlive: true, keepAliveMsecs: quietMs }
   const direct = { ...reuse, ...patience, timeout: idleMs, noDelay: true }
   const secure = new TlsAgent({ ...direct, ...trust })
-  // Nobody waits for the server of a pooled connection, so it needs no ping.
+  // No request waits on a connection that has returned to the pool, so remove its ping.
   secure.on('free', (socket: Socket) => watchPeer(socket))
   return {
     tunnels,

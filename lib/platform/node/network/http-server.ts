@@ -67,7 +67,10 @@ export function bodyOf(message: Readable): ByteSource {
   }
 }
 
-/** Comparing counts avoids the work for requests without repeated headers. */
+/**
+ * Returns the separate values of repeated headers. Most requests have none, which a comparison of the header
+ * counts detects cheaply.
+ */
 function repeatedOf(
   message: IncomingMessage,
   headers: Readonly<Record<string, string>>,
@@ -166,8 +169,8 @@ async function respond(
 }
 
 /**
- * Ignores an Upgrade header (RFC 9110, 7.8). A Node without `shouldUpgradeCallback` detaches every such
- * request from its HTTP parser, so it is fed back without the header.
+ * Ignores an Upgrade header (RFC 9110, 7.8). Node versions without `shouldUpgradeCallback` detach every
+ * upgrade request from the HTTP parser, so the request is fed back to the server without the header.
  */
 function decline(server: Server, message: IncomingMessage, socket: Socket, head: Uint8Array): void {
   const { method, url, httpVersion, rawHeaders } = message

@@ -25,9 +25,9 @@ import { forwardEvents, transportOver } from './transport.ts'
  */
 const streamsMax = 100
 /**
- * After one timeout, the connect timeout is this many times longer until a handshake succeeds. The first is
- * short, so that a frozen server is left soon. But a slow one, or one with a crowd of reconnecting clients,
- * must not be kept busy with handshakes that have already been abandoned.
+ * After one timeout, the connect timeout is this many times longer until a handshake succeeds. The first
+ * timeout is short, so that the client soon leaves a frozen server. But a server that is slow, or has many
+ * reconnecting clients, must not be kept busy with handshakes that their clients have already abandoned.
  */
 const connectTimeoutBackoff = 8
 

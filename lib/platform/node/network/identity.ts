@@ -45,7 +45,7 @@ function isIssued(leaf: DetailedPeerCertificate, authorities: string): boolean {
     if (link.issuerCertificate === undefined || link.issuerCertificate === link) break
     chain.push(new X509Certificate(link.issuerCertificate.raw))
   }
-  // Links are verified only if the chain reaches a root, which for most clients it does not.
+  // Verify the signatures along the chain only if it reaches one of the roots. For most clients it does not.
   const end = chain.findIndex((certificate) => roots.some((root) => isSignedBy(certificate, root)))
   return end >= 0 && chain.slice(0, end).every((certificate, at) => isSignedBy(certificate, chain[at + 1]))
 }

@@ -1,4 +1,4 @@
-/** What the kernel knows about a socket, and Node does not tell. */
+/** Reads information about sockets that the kernel has and Node does not expose. */
 import { fstatSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import type { Server, Socket } from 'node:net'
@@ -6,12 +6,17 @@ import type { Server, Socket } from 'node:net'
 export interface SendQueue {
   /** True if the peer has acknowledged everything. */
   readonly isEmpty: boolean
-  /** Both count from the peer's last acknowledgement. Probes are sent while its window is full. */
+  /**
+   * This count and `probes` start at the peer's last acknowledgement. Window probes are sent while the peer's
+   * receive window is full.
+   */
   readonly retransmissions: number
   readonly probes: number
 }
 
-/** Uses a Node internal, so callers must be able to do without. */
+/**
+ * Returns the socket's file descriptor. This relies on a Node internal, so callers must cope with undefined.
+ */
 export function descriptorOf(socket: Server | Socket): number | undefined {
   const { _handle: handle } = socket as { _handle?: { fd?: unknown } } // unsafe: not in Node's types
   return typeof handle?.fd === 'number' && handle.fd >= 0 ? handle.fd : undefined

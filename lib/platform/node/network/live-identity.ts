@@ -101,7 +101,8 @@ export function followingContext(identity: Partial<TlsIdentity>): () => SecureCo
     try {
       context = createSecureContext(now)
     } catch {
-      // The key and the certificate are replaced one after the other.
+      // The key and the certificate are replaced one after the other, so they may not match for a moment.
+      // Keep the last valid context.
     }
     return context
   }

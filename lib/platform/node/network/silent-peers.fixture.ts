@@ -13,7 +13,7 @@ import { serveTunnel, withTunnel } from './tunnel.ts'
 
 const hosts = { living: '127.0.0.2', lost: '127.0.0.3', frozen: '127.0.0.4' }
 const observedMs = 58_000
-/** The kernel has slowed down its window probes by then. */
+/** After the peer's window has been full for this long, the kernel has slowed down its window probes. */
 const fullWindowMs = 2000
 const network = createNodeNetwork(() => {})
 const leaf = await createSelfSigned({ commonName: 'test', dnsNames: [], ipAddresses: [], days: 1 })
@@ -31,7 +31,7 @@ async function drain(source: ByteSource): Promise<void> {
   while (await source.read());
 }
 
-/** Like kubectl, which pings through a port-forward. */
+/** Keeps sending on the connection, as kubectl does with its pings through a port-forward. */
 function sending(connection: ByteConnection): ByteConnection {
   setInterval(() => connection.write(Buffer.from('.')).catch(() => {}), 1000)
   return connection

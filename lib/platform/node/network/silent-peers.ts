@@ -24,11 +24,17 @@ import { inodeOf, readSendQueues, tcpSocketOf } from './kernel-sockets.ts'
 export const quietMs = 30_000
 export const pingTimeoutMs = 15_000
 const checkEveryMs = 5000
-/** Reading the kernel's table costs about 10 ms, however few sockets there are. */
+/**
+ * The kernel's table is read only every few checks, because a read costs about 10 ms however few sockets
+ * there are.
+ */
 const checksPerTableRead = 3
-/** The retransmission timeout starts at 200 ms or more and doubles, so this many take at least 25 s. */
+/**
+ * The retransmission timeout starts at 200 ms or more and doubles, so this many retransmissions take at least
+ * 25 s.
+ */
 const retransmissionsMax = 7
-/** A living peer answers every window probe, but a link may lose one or two. */
+/** The limit on unanswered window probes. A live peer answers every probe, but a link may lose one or two. */
 const probesMax = 3
 
 /**
@@ -65,8 +71,9 @@ export function watchPeer(socket: Socket, ping?: Ping): void {
 }
 
 /**
- * For a watched socket that may keep sending to a peer that has nothing to say. `prompt` makes that peer
- * answer, which is far cheaper than reading the kernel's table. A missing answer alone ends nothing.
+ * Registers a prompt for a watched socket that may keep sending to a peer that has nothing to send back.
+ * `prompt` makes the peer answer, which is far cheaper than reading the kernel's table. A missing answer
+ * alone does not close the connection.
  */
 export function promptPeer(socket: Socket, prompt: () => void): void {
   const peer = peers.get(socket) ?? peers.get(tcpSocketOf(socket))
@@ -81,7 +88,8 @@ function startChecks(): NodeJS.Timeout {
       if (socket.bytesRead !== peer.readBytes)
         Object.assign(peer, { readBytes: socket.bytesRead, silentMs: 0, aliveAtMs: 0, hasMissedProbe: false })
       peer.silentMs += checkEveryMs
-      // An idle socket is left to TCP keepalive, which a prompt in flight would suspend.
+      // Do not prompt on an idle socket. TCP keepalive checks that socket, and a prompt in flight would
+      // suspend the keepalive.
       if (peer.silentMs === quietMs && socket.bytesWritten !== peer.writtenBytes) peer.prompt?.()
       peer.writtenBytes = socket.bytesWritten
       checkProcess(socket, peer, clock)
@@ -133,6 +141,6 @@ async function checkMachines(suspects: readonly [Socket, Peer][]): Promise<void>
 
 function abandon(socket: Socket): void {
   const error = Object.assign(new Error('the peer has stopped responding'), { code: 'ETIMEDOUT' })
-  // The socket beneath a TLS connection may have no listener.
+  // Add an error listener first, because the socket beneath a TLS connection may have none.
   socket.once('error', () => {}).destroy(error)
 }

@@ -4,7 +4,10 @@ import { basename, dirname } from 'node:path'
 
 const pathBytesMax = 107
 
-/** A path to the same socket that fits, until `release` is called. */
+/**
+ * Returns a path to the same socket that is short enough for a socket address. The path is valid until
+ * `release` is called.
+ */
 export function shortPathOf(path: string): { readonly path: string; readonly release: () => void } {
   if (Buffer.byteLength(path) <= pathBytesMax) return { path, release: () => {} }
   const directory = openSync(dirname(path), 'r')

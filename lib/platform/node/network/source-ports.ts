@@ -24,7 +24,8 @@ export async function dialFrom(ports: PortRange | undefined, options: TcpNetConn
     turn += 1
     const socket = createConnection({ ...options, localPort: ports.first + (turn % count) })
     try {
-      // A port that is in use fails without any I/O.
+      // Binding a port that is in use fails without any I/O, so one turn of the event loop is enough to find
+      // out.
       await new Promise((resolve, reject) => {
         socket.once('error', reject).once('connect', resolve)
         setImmediate(resolve)

@@ -35,8 +35,8 @@ const packages = {
 /** Removed from reports, so that opening one contacts no server. */
 const webFontsUrl = 'https://clinicjs.org/assets/css/fonts.css'
 /**
- * clinic hides a frame as V8's own unless its path contains `.js`, so paths get this root until the report
- * has been written.
+ * clinic hides a frame as internal to V8 unless its path contains `.js`. Source paths therefore get this
+ * root, which is removed again after the report has been written.
  */
 const markedRoot = `${sourceRoot}/bundle.js/..`
 const installTimeoutMs = 600_000
@@ -50,7 +50,10 @@ function installDirectoryOf(tool: ClinicTool): string {
   return resolve(cache, 'skedia', `clinic-${tool}-${packages[tool].version}`)
 }
 
-/** Whether only root can change a path or its parents. In a sticky directory, an entry is its owner's. */
+/**
+ * Whether only root can change a path and its parents. A sticky directory is safe, because only an entry's
+ * owner can replace the entry.
+ */
 function isOnlyRoots(path: string): boolean {
   const stat = statSync(path, { throwIfNoEntry: false })
   const isSafe =
@@ -85,7 +88,8 @@ export async function installClinic(
       '--no-engine-strict',
     ]
     await promisify(execFile)('npm', ['install', '--prefix', staging, '--loglevel=error', ...flags, spec], {
-      // npm 11.17 to 11.19 pass allow-scripts on to their children, and refuse it from the environment.
+      // npm 11.17 to 11.19 pass `allow-scripts` to child processes as an environment variable, but refuse to
+      // run if that variable is set.
       env: {
         ...process.env,
         npm_config_allow_scripts: undefined,
@@ -163,7 +167,7 @@ export async function writeClinicReport(
   const reportPath = `${dataPath}.html`
   await promisify(visualizer.visualize).call(visualizer, dataPath, reportPath)
   const page = readFileSync(reportPath, 'utf8')
-  // A browser moves what follows the document into its body.
+  // The banner can simply be appended, because a browser moves any content after the document into the body.
   const banner = warning ? html`<p role="alert" style="${bannerStyle}">Warning: ${warning}.</p>`.markup : ''
   writeFileSync(
     reportPath,

@@ -23,7 +23,7 @@ export class SourceNames {
   }
 
   inCpuProfile(profile: Profiler.Profile): Profiler.Profile {
-    // The ticks by line refer to the compiled file.
+    // Drop `positionTicks`, because its line numbers refer to the compiled file.
     const nodes = profile.nodes.map((node) => ({
       ...node,
       callFrame: this.of(node.callFrame),

@@ -10,8 +10,9 @@ export interface Stack {
 }
 
 /**
- * Leaves out idle time and the profiler's own start and stop. Samples are counted instead of timed, because
- * the one that follows a wait for a CPU would otherwise be charged with that wait.
+ * Returns the stacks without idle time and without the profiler's own start and stop. Samples are counted
+ * instead of timed, because the sample that follows a wait for a CPU would otherwise be charged with that
+ * wait.
  */
 export function cpuStacks({ nodes, samples = [] }: Profiler.Profile): readonly Stack[] {
   const counts = new Map<number, number>()

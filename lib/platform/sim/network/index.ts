@@ -231,8 +231,9 @@ export class SimNetwork {
     // Read now, because the client may have lost its files by the time the packet arrives.
     const presented = tls?.certificate
     const near = this.#newEnd(owner, host)
-    // The far end's owner is known only when the packet arrives: look the listener up now for the event's
-    // owner (so that a paused process holds it), and again on arrival (it may be gone by then).
+    // The process at the far end is certain only when the packet arrives. Look up the listener now to choose
+    // the event's owner, so that a paused process delays the event. Look it up again on arrival, because the
+    // listener may have closed by then.
     const key = formatAddress(address)
     const farOwner = this.#listeners.get(key)?.owner ?? { name: key, isAlive: true, isPaused: false }
     const far = this.#newEnd(farOwner, address.host)
