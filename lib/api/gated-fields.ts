@@ -152,8 +152,8 @@ function disabledIn(features: Features, kind: string): readonly DisabledFeature[
 }
 
 /**
- * Applies the gates to a write of a built-in kind, with a warning for each feature that it loses. A lenient
- * apiserver stores the fields that are off by default, as Skedia 0.3.0 did.
+ * Drops the fields of disabled features from a write of a built-in kind, with a warning for each feature. A
+ * lenient apiserver keeps the fields of features that are off by default, as Skedia 0.3.0 did.
  */
 export function withGatesApplied(
   features: Features,
@@ -174,7 +174,7 @@ export function withGatesApplied(
   return object
 }
 
-/** `filled` is `given` with defaults. Removes those of them that are in fields whose gate is off. */
+/** Undoes the defaulting inside fields whose gate is off. `filled` is the object `given` after defaulting. */
 export function withoutGatedDefaults({ gates }: Features, given: KubeObject, filled: KubeObject): KubeObject {
   const spec = podSpecPaths.get(given.kind)
   if (gates.ImageVolume || spec === undefined) return filled
@@ -183,7 +183,9 @@ export function withoutGatedDefaults({ gates }: Features, given: KubeObject, fil
   return mapFields(filled, pattern, () => images.shift())
 }
 
-/** Kubernetes refuses even an empty list of pod-level claims. Skedia 0.3.0 dropped it. */
+/**
+ * Drops an empty list of pod-level claims, as Skedia 0.3.0 did. Kubernetes refuses even an empty list there.
+ */
 function withoutEmptyPodClaims(object: KubeObject): KubeObject {
   const spec = podSpecPaths.get(object.kind)
   if (spec === undefined) return object
@@ -198,7 +200,7 @@ function firstUseOf({ fields }: DisabledFeature, object: unknown): FoundField | 
   return undefined
 }
 
-/** The object as a component should act on it. */
+/** Returns the object without the fields of disabled features, which components must not act on. */
 export function withoutDisabledFields<T extends { readonly kind: string }>(features: Features, object: T): T {
   return disabledIn(features, object.kind).reduce(without, object)
 }
@@ -206,7 +208,7 @@ export function withoutDisabledFields<T extends { readonly kind: string }>(featu
 function without<T extends { readonly kind: string }>(object: T, { gate, fields }: DisabledFeature): T {
   const spec = podSpecPaths.get(object.kind)
   if (gate === 'ImageVolume' && spec) return withoutImageVolumes(object, spec)
-  // A lifecycle with nothing but a stop signal goes too.
+  // Also remove a `lifecycle` that contains only a stop signal.
   const isSignalOnly = (value: unknown) => Object.keys(value ?? {}).join() === 'stopSignal'
   const emptied =
     gate === 'ContainerStopSignals' && spec
@@ -218,7 +220,9 @@ function without<T extends { readonly kind: string }>(object: T, { gate, fields 
   )
 }
 
-/** A volume without a source would become an emptyDir, so the whole volume goes, and its mounts. */
+/**
+ * Removes image volumes and their mounts. Removing only the source would turn the volume into an emptyDir.
+ */
 function withoutImageVolumes<T>(object: T, spec: string): T {
   const names = findFields(object, `${spec}.volumes.*`)
     .filter(({ value }) => fieldOf(value, 'image') !== undefined)

@@ -135,8 +135,8 @@ export const implementedGates: readonly UpstreamGate[] = [
 ]
 
 /**
- * Setting one of these changes nothing. Most concern only the internals of Kubernetes' programs. Earlier
- * releases accepted their default, so a setting is not refused.
+ * Gates whose value has no effect in Skedia. Most concern only the internals of Kubernetes' programs. Setting
+ * one is not refused, because earlier releases accepted its default value.
  */
 export const ignoredGates: readonly UpstreamGate[] = [
   'AllowParsingUserUIDFromCertAuth',

@@ -154,7 +154,7 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly validateCreate?: (object: T, features: Features) => readonly FieldError[]
   /** Warnings for a valid object. Each starts with a field path. */
   readonly warnings?: (object: T, features: Features) => readonly string[]
-  /** The warnings that an update repeats, although the stored object had them too. */
+  /** The warnings that are sent on an update even if the stored object already had them. */
   readonly updateWarnings?: (next: T, previous: T, features: Features) => readonly string[]
   /** Finalizer names must be domain-qualified, as in `example.com/hold`. */
   readonly hasStrictFinalizers?: boolean

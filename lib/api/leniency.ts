@@ -13,7 +13,11 @@ const featuresOf030 = resolveFeatures({
   gates: { MutatingAdmissionPolicy: true },
 })
 
-/** Returns the errors that refuse the request. `validate` runs a second time only if it finds some. */
+/**
+ * Returns the errors for which the request is refused. If a lenient cluster finds errors, it runs `validate`
+ * again with the features of Skedia 0.3.0, and turns them into warnings if that release would have accepted
+ * the object.
+ */
 export function judge(
   features: Features,
   { kind, warnings }: { readonly kind: Resource<unknown>; readonly warnings: string[] },
@@ -35,7 +39,10 @@ export function untolerated(features: Features, warnings: string[], problems: Pr
   return problems.filter(({ isTolerable }) => !isTolerable)
 }
 
-/** A compiler's message goes on to quote the expression, but a warning is one line. */
+/**
+ * Only the first line of the message is used, because a CEL compile error goes on to quote the expression and
+ * a warning must be one line.
+ */
 function warningOf({ version }: Features, { field, message }: FieldError): string {
   return `${field}: accepted, but Kubernetes ${version} refuses it: ${message.split('\n', 1)[0]}`
 }

@@ -1,6 +1,7 @@
 /**
- * Distinguishes a webhook or policy that has failed from one that has denied a request. Kubernetes' Status
- * does that only in its message, which a denial can choose freely, so Skedia's apiserver adds a header.
+ * Distinguishes a webhook or policy that has failed from one that has denied a request. In Kubernetes only
+ * the message of the Status shows the difference, and a denial can have any message, so Skedia's apiserver
+ * adds a header.
  */
 import { ApiError } from '../meta/status.ts'
 
@@ -11,7 +12,10 @@ export type AdmissionFailure = PhaseFailure | { readonly code: 'webhook-conversi
 
 type PhaseFailure = { readonly phase: 'mutating' | 'validating' } & (
   | {
-      /** An unreachable webhook has not seen the request, so any other request would fail too. */
+      /**
+       * An unreachable webhook has not seen the request, so the failure does not depend on the request's
+       * content.
+       */
       readonly code: 'webhook-unreachable' | 'webhook-failed'
       readonly configuration: string
     }

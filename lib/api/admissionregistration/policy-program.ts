@@ -82,7 +82,10 @@ export function variableScope(base: VariableTypes): VariableScope {
   }
 }
 
-/** Kubernetes keeps a variable's type only as far as it consists of scalars, lists and maps. */
+/**
+ * Returns the type that Kubernetes declares for a variable. Scalars, lists and maps keep their types, and
+ * everything else becomes `dyn`.
+ */
 function declaredType(type: CelType): CelType {
   if (type.kind === 'list') return listOf(declaredType(type.element))
   if (type.kind === 'map') return mapOf(declaredType(type.key), declaredType(type.value))

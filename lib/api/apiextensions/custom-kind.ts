@@ -116,7 +116,8 @@ export function customKind(
 }
 
 /**
- * Changes with a CRD's spec, and when its deletion begins. The built-in CRDs of metrics.k8s.io have no uid.
+ * Returns a text that changes when the CRD's spec changes, and when its deletion begins. The built-in CRDs of
+ * metrics.k8s.io have no uid.
  */
 export function schemaRevisionOf({ metadata }: Pick<KubeObject, 'metadata'>): string {
   return `${metadata.uid ?? ''}/${metadata.generation ?? 0}`

@@ -6,7 +6,10 @@ import { fieldSchema, type Schema } from './json-schema.ts'
 
 const floatMax = 3.402_823_466_385_288_6e38
 
-/** A value that `previous` has at the same path is tolerated. */
+/**
+ * Reports the numbers that do not fit their format. A value is tolerated if `previous` has the same value at
+ * the same path.
+ */
 export function numberFormatProblems(
   { minor }: Features,
   schema: Schema,

@@ -93,7 +93,8 @@ function withMutableFieldsOf(spec: StatefulSetSpec, other: StatefulSetSpec): Sta
 
 function validateUpdate(next: StatefulSet, previous: StatefulSet): Problems {
   if (next.spec === undefined || previous.spec === undefined) return []
-  // Up to 0.2.0, templates were stored with all the defaults of a claim.
+  // Releases up to 0.2.0 stored claim templates with all the defaults of a claim, so apply those defaults to
+  // both sides.
   const comparable = (spec: StatefulSetSpec): StatefulSetSpec =>
     withFields(spec, {
       volumeClaimTemplates: mapList(spec.volumeClaimTemplates, (claim) =>

@@ -1,6 +1,7 @@
 /**
- * What leaders, standbys and apiservers exchange to fence a leader's writes: an annotation of its Lease, a
- * prefix of its request paths, and a response header. See docs/decisions/fenced-leaders.md.
+ * The protocol with which leaders, standbys and apiservers fence a leader's writes. It consists of an
+ * annotation on the Lease, a prefix of the leader's request paths, and a response header. See
+ * docs/decisions/fenced-leaders.md.
  */
 import { isObject } from '../meta/json.ts'
 import type { Lease } from '../types.ts'
@@ -21,7 +22,7 @@ export interface TermId {
   readonly id: string
 }
 
-/** What a holder states with each write of its Lease. */
+/** The annotation that the holder of a Lease writes with each renewal. */
 export interface TermRecord {
   readonly id: string
   /**
@@ -55,8 +56,8 @@ export function withoutTermRecord<L extends Lease>(lease: L): L {
 }
 
 /**
- * The record of a Lease, if it was written with the present renewal. Other programs keep annotations that
- * they do not know, so an older record may be another holder's.
+ * Returns the term record of a Lease, but only if it was written with the current renewal. Other programs
+ * preserve annotations that they do not know, so an older record may belong to a previous holder.
  */
 export function termRecordOf(lease: Lease | undefined): TermRecord | undefined {
   const record = parse(lease?.metadata.annotations?.[termAnnotation])
@@ -81,7 +82,10 @@ function parse(text = 'null'): unknown {
   }
 }
 
-/** An apiserver that cannot fence would ignore a header, but it refuses a path that it does not know. */
+/**
+ * Returns the path of a fenced request. The term is in the path, because an apiserver that cannot fence
+ * refuses an unknown path, whereas it would ignore a header.
+ */
 export function fencedPath({ namespace, leaseName, id }: TermId, path: string): string {
   return `/fenced/${namespace}/${leaseName}/${id}${path}`
 }

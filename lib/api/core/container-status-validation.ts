@@ -28,7 +28,9 @@ export function validateContainerStatuses(next: Pod, previous: Pod): Problems {
   )
 }
 
-/** The stored status of a container that has terminated for good, if `next` says otherwise. */
+/**
+ * If `next` would revive a container that has terminated permanently, returns that container's stored status.
+ */
 export function finalStatusUndoneBy(
   next: ContainerStatus,
   list: ContainerStatusList,

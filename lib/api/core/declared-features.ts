@@ -16,7 +16,10 @@ export function declaredFeaturesOf({ gates }: Features): readonly string[] | und
   return gates.NodeDeclaredFeatures && names.length > 0 ? names : undefined
 }
 
-/** The features that the node lacks for a change from `previous`, or else for a new pod. */
+/**
+ * Returns the features that the node must declare but does not: for the change from `previous` to `spec`, or
+ * without `previous` for a new pod.
+ */
 export function undeclaredFeatures(
   node: Pick<Node, 'status'>,
   spec: PodSpec,

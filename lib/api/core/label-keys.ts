@@ -1,6 +1,7 @@
 /**
- * Writes a new pod's values of `matchLabelKeys` and `mismatchLabelKeys` into the selectors next to them, so
- * that a later change of its labels does not change what it selects (KEP-3633, KEP-3243).
+ * Merges a new pod's labels that `matchLabelKeys` and `mismatchLabelKeys` name into the adjacent label
+ * selectors, so that a later change of the pod's labels does not change what those selectors match (KEP-3633,
+ * KEP-3243).
  */
 import { isDefined } from '../../platform/narrowing.ts'
 import type { Features } from '../features.ts'

@@ -41,7 +41,10 @@ function setDefaults(claim: PersistentVolumeClaim): PersistentVolumeClaim {
   return base.status?.phase === undefined ? { ...base, status: { phase: 'Pending', ...base.status } } : base
 }
 
-/** A `dataSource` other than a claim or a snapshot is ignored; others need `dataSourceRef` (KEP-1495). */
+/**
+ * Drops a `dataSource` that is neither a claim nor a snapshot. Other kinds of source must use `dataSourceRef`
+ * (KEP-1495).
+ */
 function withDataSource(
   claim: PersistentVolumeClaim,
   previous?: PersistentVolumeClaim,
@@ -105,7 +108,9 @@ function classProblems(next: PersistentVolumeClaim, previous: PersistentVolumeCl
   )
 }
 
-/** Parameters that have been applied to a volume can be replaced, but not undone. */
+/**
+ * A VolumeAttributesClass that has been applied to the volume can be replaced by another, but not removed.
+ */
 function attributesClassProblems(
   next: PersistentVolumeClaim,
   previous: PersistentVolumeClaim,
@@ -158,7 +163,7 @@ function resourceKeyProblems(name: string): readonly string[] {
   return ['must be "storage" or a qualified name outside kubernetes.io']
 }
 
-/** Whatever its name, each amount is a size, which may be fractional. */
+/** Validates every amount as a storage size, whatever its resource name. A size may be fractional. */
 function sizeProblems(field: string, sizes: PersistentVolumeClaimStatus['capacity'] = {}): Problems {
   return Object.entries(sizes).flatMap(([name, size]) => amountProblems(`${field}[${name}]`, 'storage', size))
 }

@@ -15,7 +15,10 @@ export function hasPodResources(spec: PodSpec | undefined): boolean {
   return Object.keys({ ...spec?.resources?.limits, ...spec?.resources?.requests }).length > 0
 }
 
-/** In a pod with limits, a missing request is that of the containers together, or else the limit. */
+/**
+ * In a pod with pod-level limits, a missing pod-level request defaults to the sum of the containers'
+ * requests, or else to the limit.
+ */
 export function withPodResourceDefaults(spec: PodSpec): PodSpec {
   const { resources } = spec
   if (!resources || !hasPodResources(spec)) return spec

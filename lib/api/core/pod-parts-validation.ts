@@ -26,7 +26,7 @@ export function resizeProblems(next: Pod, previous: Pod, features: Features): re
     ...orderProblems('spec.initContainers', inits),
   ]
   if (order.length > 0) return order
-  // Skedia 0.3.0 resized the containers of such a pod.
+  // A lenient cluster allows resizing a pod that has pod-level resources, because Skedia 0.3.0 did.
   if (
     hasPodResources(next.spec) &&
     !features.gates.InPlacePodLevelResourcesVerticalScaling &&
@@ -121,7 +121,8 @@ function resourceProblems(
 }
 
 /**
- * Memory in use cannot be reclaimed. From 1.34, the kubelet compares the new limit with the usage instead.
+ * Forbids lowering a memory limit without a restart, because memory in use cannot be reclaimed. From
+ * Kubernetes 1.34, the kubelet compares the new limit with the usage instead.
  */
 function shrinkProblems(field: string, next: Container, previous: Container): readonly FieldError[] {
   const after = next.resources?.limits?.['memory']

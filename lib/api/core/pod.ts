@@ -95,7 +95,8 @@ function validateCreate(pod: Pod, { gates }: Features): Problems {
   const { spec } = pod
   return collect(
     profileMismatchProblems(pod),
-    // A lenient cluster validates a second time without the gate, but its kubelets do use the name.
+    // Check the name even if the gate is off. A lenient cluster repeats validation without the gate, but its
+    // kubelets still use the name.
     spec && !gates.HostnameOverride && hostnameProblems('spec.hostnameOverride', spec),
     forbidFields('spec', spec, ['ephemeralContainers'], 'cannot be set on create'),
     spec?.schedulingGates &&
@@ -157,7 +158,8 @@ export const pods = defineKind<Pod>({
   warnings: (pod) => nameWarnings(pod.metadata, "the Pod's hostname"),
   validateUpdate: (next, previous) => [
     ...appArmorChangeProblems(next, previous),
-    // The stored pod may predate a default.
+    // Apply the defaults to the stored pod too, because it may have been stored before a default was
+    // introduced.
     ...validatePodUpdate(next, setDefaults(previous)),
     ...validateMirrorAnnotation(next, previous),
   ],

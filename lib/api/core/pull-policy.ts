@@ -1,7 +1,7 @@
 /** The pull policy of a container or image volume that names none. */
 
 export function defaultPullPolicy(image = ''): 'Always' | 'IfNotPresent' {
-  // 64 hexadecimal digits are an image ID.
+  // A text of 64 hexadecimal digits is an image ID, and not a reference.
   const isReference = /^\w[\w.:/@[\]-]{0,254}$/.test(image) && !/^[\da-f]{64}$/.test(image)
   return isReference && imageTag(image) === 'latest' ? 'Always' : 'IfNotPresent'
 }

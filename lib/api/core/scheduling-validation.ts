@@ -151,7 +151,8 @@ export function validateTopologySpread(
   return checkEach(field, constraints, (at, constraint: Partial<TopologySpreadConstraint>) => {
     const { maxSkew = 0, minDomains = 1, topologyKey, labelSelector, matchLabelKeys } = constraint
     const keys = tryLabelSelectorFrom(labelSelector)?.requirements.map(({ key }) => key) ?? []
-    // With this gate, merging has added each key to the selector once, so only a second use counts.
+    // With this gate, the merge has already added each key to the selector once, so only a second occurrence
+    // is a conflict.
     const selected = features.gates.MatchLabelKeysInPodTopologySpreadSelectorMerge
       ? keys.filter((key, index) => keys.indexOf(key) < index)
       : keys

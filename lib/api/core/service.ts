@@ -60,7 +60,10 @@ function allocatesNodePorts({ type, allocateLoadBalancerNodePorts }: ServiceSpec
   return type === 'NodePort' || (type === 'LoadBalancer' && allocateLoadBalancerNodePorts !== false)
 }
 
-/** A port keeps its node port by name, so that its number can change. */
+/**
+ * Keeps the node ports that an update omits. Ports are matched by name, so that a port's number can change
+ * without losing its node port.
+ */
 function keepNodePorts(next: ServiceSpec, previous: ServiceSpec): ServiceSpec {
   if (!allocatesNodePorts(next) || !allocatesNodePorts(previous)) return next
   const known = new Map((previous.ports ?? []).map((port) => [port.name, port.nodePort]))

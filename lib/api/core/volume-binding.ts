@@ -161,8 +161,8 @@ export function findVolumeFor<V extends Named<PersistentVolume>>(
 
 /** Checks that apply to both pre-bound and available volumes. */
 function isUsable(volume: PersistentVolume, claim: PersistentVolumeClaim): boolean {
-  // Protection keeps a Bound volume until its claim is gone, so its binding must finish even if the volume is
-  // being deleted.
+  // The protection finalizer keeps a Bound volume until its claim is gone, so the binding must finish even if
+  // the volume is being deleted.
   const isHalfBound = volume.status?.phase === 'Bound' && isReservedFor(volume, claim)
   return (
     (isHalfBound || (volume.metadata.deletionTimestamp === undefined && areModesContained(claim, volume))) &&

@@ -19,7 +19,9 @@ export interface ApiserverEndpoint {
 
 const annotation = 'apiserver.skedia.dev/aliases'
 
-/** Returns the annotations of a slice, with the aliases among `apiservers` in place of any earlier ones. */
+/**
+ * Returns the slice's annotations, with the alias annotation replaced by the current aliases of `apiservers`.
+ */
 export function withAliases(
   annotations: Readonly<Record<string, string>> | undefined,
   apiservers: readonly ApiserverEndpoint[],

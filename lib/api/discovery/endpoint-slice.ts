@@ -37,7 +37,10 @@ function setDefaults(slice: EndpointSlice): EndpointSlice {
   })
 }
 
-/** Clients expect a list of endpoints. Only the removed v1beta1 API could set their topology. */
+/**
+ * Defaults `endpoints` to an empty list, which clients expect. Drops `deprecatedTopology`, which only the
+ * removed v1beta1 API could set.
+ */
 function prepare(slice: EndpointSlice): EndpointSlice {
   return mapFields(withDefaults(slice, { endpoints: [] }), 'endpoints.*.deprecatedTopology', () => undefined)
 }

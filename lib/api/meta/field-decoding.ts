@@ -251,7 +251,8 @@ function decodeList(list: unknown[], item: TypeSchema, location: Location, conte
 }
 
 function decodeMap(map: MutableObject, type: TypeSchema, location: Location, context: Context): void {
-  // Only the device API has other maps of quantities, which are not rounded.
+  // A map of quantities is a resource list, whose amounts are rounded, except in the API of dynamic resource
+  // allocation.
   const isResourceList = type.kind === 'quantity' && !location?.owner?.startsWith('io.k8s.api.resource.')
   for (const key of Object.keys(map)) {
     const value = map[key]
@@ -294,7 +295,7 @@ function contains(tree: unknown, leaf: unknown): boolean {
     : tree === leaf
 }
 
-/** Types in which an empty list differs from a missing one: for a default or validation. */
+/** The types whose defaulting or validation distinguishes an empty list from a missing one. */
 const keepsEmptyLists = /\.(HPAScalingRules|ResourceSliceSpec)$/
 
 /** The optional lists whose Go field lacks `omitempty`. */

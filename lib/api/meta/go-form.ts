@@ -1,7 +1,8 @@
 /**
  * The fields that Go serializes even when they are empty: structs that are not pointers, and fields without
- * `omitempty`. Skedia stores those that are not null. Patches and field ownership must behave as if all were
- * there, also for an object that an earlier release stored without them.
+ * `omitempty`. Skedia stores such a field unless its empty value is null. Patches and field ownership must
+ * behave as if all of these fields were present, even in an object that an earlier release stored without
+ * them.
  */
 import {
   deepEqual,
@@ -39,7 +40,7 @@ const exceptions = new Map<string, unknown>([
   ['Event.reportingInstance', ''],
   ['NodeRuntimeHandler.name', ''],
 ])
-/** By type, a field that Skedia keeps when it is empty and Go omits. */
+/** Maps a type to a field whose empty value Skedia keeps but Go omits. */
 const omittedIfBlank = new Map([
   ['io.k8s.api.core.v1.EndpointPort', 'name'],
   ['io.k8s.api.core.v1.EnvVar', 'value'],
@@ -123,8 +124,8 @@ function partWithReturnedFields(value: unknown, type: TypeSchema | undefined): u
 }
 
 /**
- * Optional fields of pod templates. If they were added, the ReplicaSet that a controller of an earlier
- * release creates during an upgrade would differ from its Deployment's template.
+ * Optional fields of pod templates that are never added. Otherwise, during an upgrade, a ReplicaSet created
+ * by a controller of an earlier release would differ from its Deployment's template.
  */
 const neverAdded = new Set(['ResourceFieldSelector.divisor', 'PersistentVolumeClaimTemplate.metadata'])
 const returnedZeros = new WeakMap<Definition, JsonObject>()
@@ -144,7 +145,10 @@ function shortNameOf({ name }: Definition): string {
   return name.slice(name.lastIndexOf('.') + 1)
 }
 
-/** Since Kubernetes 1.34, nobody owns an empty `creationTimestamp`. A JSON patch may still name it. */
+/**
+ * Like `withGoZeros`, but for field ownership. Since Kubernetes 1.34 no manager owns an empty
+ * `creationTimestamp`, although a JSON patch may still refer to it.
+ */
 export function withOwnedZeros(value: unknown, type: TypeSchema | undefined): unknown {
   return type?.kind === 'struct' && type.name === objectMetaName && isObject(value)
     ? withFields(value, { creationTimestamp: value['creationTimestamp'] ?? undefined })

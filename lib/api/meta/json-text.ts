@@ -20,7 +20,8 @@ export function parseJsonText(text: string): unknown {
 export function readNumber(literal: string): unknown {
   if (/^-?\d{16,19}$/.test(literal)) return jsonInteger(BigInt(literal))
   const value = Number(literal)
-  // A large double such as 1e18 is stored as an integer literal, so it must equal what is read back.
+  // A large double such as 1e18 is serialized as an integer literal. Convert it now, so that it equals the
+  // value that is read back later.
   if (Math.abs(value) >= 2 ** 53 && Math.abs(value) < 2 ** 63) return jsonInteger(BigInt(String(value)))
   if (Number.isFinite(value)) return value
   throw new SyntaxError(`json: cannot unmarshal number ${literal.slice(0, 40)} into Go value of type float64`)

@@ -464,7 +464,7 @@ export function encodeMessage(
 ): Uint8Array {
   const writer = new ProtoWriter(slabBytes)
   writeMessage(writer, layoutOf(definition), object)
-  // The watch cache keeps the result, which must not hold on to a half-empty slab.
+  // Copy the result. The watch cache keeps it, and a view would keep the writer's half-empty slab in memory.
   return Buffer.from(writer.finish())
 }
 
@@ -529,7 +529,10 @@ export function sealEnvelope(envelope: Omit<Envelope, 'contentType'>): Uint8Arra
   return writeEnvelope(envelope, 0, envelopeEnd)
 }
 
-/** A list up to its items. They take `itemsBytes` with their headers, and are followed by `envelopeEnd`. */
+/**
+ * Encodes the start of a list, up to its first item. The caller appends the items, which take `itemsBytes`
+ * including their headers, and then `envelopeEnd`.
+ */
 export function listStart(envelope: Omit<Envelope, 'contentType'>, itemsBytes: number): Uint8Array {
   return writeEnvelope(envelope, itemsBytes, new Uint8Array(0))
 }

@@ -42,12 +42,13 @@ const plainZeros: ReadonlyMap<string, unknown> = new Map<string, unknown>([
  */
 export function inFormOf(definition: string, next: KubeObject, previous: KubeObject): KubeObject {
   const { metadata, status } = next
-  // Most updates leave the spec alone. Sharing it lets this and all later comparisons skip it.
+  // Most updates do not change the spec. Reusing the previous spec object lets this and all later comparisons
+  // skip it.
   const shared = deepEqual(next['spec'], previous['spec'])
     ? withFields(next, { spec: previous['spec'] })
     : next
   const whole = structInFormOf(definition, shared, { ...previous, metadata })
-  // A status that changes is stored as it was written, so that its writer finds every field again.
+  // A changed status is stored exactly as it was written, so that its writer reads back every field.
   return !previous['status'] || deepEqual(whole['status'], previous['status'])
     ? whole
     : withFields(whole, { status })
@@ -88,7 +89,10 @@ function valueInFormOf(type: TypeSchema, next: unknown, previous: unknown): unkn
   return mapList(next, (item, index) => valueInFormOf(type.item, item, previous[index]))
 }
 
-/** On the host network `hostPort` is implied. Earlier releases stored it in templates too. */
+/**
+ * Copies the `hostPort` values that earlier releases stored in templates on the host network, where
+ * `hostPort` is implied.
+ */
 function withHostPortsOf(next: PodSpec, previous: PodSpec): PodSpec {
   const listOf = (list: 'containers' | 'initContainers') =>
     mapList(next[list], (container, index) => {
@@ -108,7 +112,8 @@ function withHostPortsOf(next: PodSpec, previous: PodSpec): PodSpec {
 
 function isZero(definition: string, field: FieldSchema, value: unknown): boolean {
   if (value === null) return field.type.kind === 'time' || field.type.kind === 'microTime'
-  // The decoder keeps an empty list in these types only where validation tells it from a missing one.
+  // In these types, the decoder keeps an empty list only where validation distinguishes it from a missing
+  // one, so it is significant.
   if (isArray(value))
     return value.length === 0 && !/\.(ObjectMeta|ResourceRequirements|ResourceSliceSpec)$/.test(definition)
   if (field.type.kind === 'struct')

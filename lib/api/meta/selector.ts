@@ -20,8 +20,8 @@ export interface Requirement {
 }
 
 /**
- * A compiled selector. All requirements must match, so one without any matches every object. `nothing` marks
- * the selector that matches no object, which no list of requirements stands for.
+ * A compiled selector. All requirements must match, so a selector without requirements matches every object.
+ * `nothing` marks the selector that matches no object, which cannot be expressed as a list of requirements.
  */
 export interface Selector {
   readonly requirements: readonly Requirement[]

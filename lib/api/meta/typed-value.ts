@@ -154,7 +154,10 @@ function isDeclared({ type, custom, isResource }: Typed, element: string): boole
   return custom === undefined ? type?.kind === 'struct' : ownProperty(custom, name) !== undefined
 }
 
-/** Only the lack of all keys is an error: an item may omit some, as a device's status omits `shareID`. */
+/**
+ * Whether a list item lacks all of its keys, which is an error. An item may omit some keys, as a device's
+ * status may omit `shareID`.
+ */
 function omitsAllKeys(item: unknown, shape: Shape): boolean {
   if (shape.kind !== 'list') return false
   const own = isObject(item) ? item : {}

@@ -41,7 +41,8 @@ function* tokens(text: string, lines: LineCounter, nestingMax: number): Generato
     yield* parser.next(lexeme)
     if (lexeme === '-' || lexeme === '?') indicatorsInLine += 1
     else if (lexeme === ',' || lexeme.includes('\n')) indicatorsInLine = 0
-    // The composer is recursive. Besides the collections, the stack holds the document and a scalar.
+    // Limit the depth here, because the library's composer is recursive. Two entries of the stack are the
+    // document and a scalar, and not collections.
     if (Math.max(parser.stack.length - 2, indicatorsInLine) > nestingMax)
       throw new Error('exceeded max depth')
   }

@@ -4,7 +4,10 @@
 import { matchesLabels, tryLabelSelectorFrom } from '../meta/selector.ts'
 import type { NetworkPolicy, ObjectMeta } from '../types.ts'
 
-/** Names each such policy and the version of its spec, sorted. Empty if there is none. */
+/**
+ * Returns a sorted text with the name and spec version of each NetworkPolicy that selects the pod. The text
+ * is empty if there is none.
+ */
 export function selectingPolicies(
   policies: readonly NetworkPolicy[],
   { namespace, labels = {} }: Pick<ObjectMeta, 'namespace' | 'labels'>,

@@ -39,7 +39,8 @@ import { taintEffects } from './device-validation.ts'
 import { driverProblems, qualifiedAttributeProblems } from './names.ts'
 
 /**
- * Of a claim's devices, and therefore of its requests. Constraints and configurations have the same limit.
+ * The maximum number of devices in a claim, and therefore of its requests. Constraints and configurations
+ * have the same limit.
  */
 export const claimDevicesMax = 32
 const alternativesMax = 8

@@ -93,7 +93,8 @@ function expressionProblems(field: string, expression: string, features: Feature
     const problem = program.portabilityProblem(features)
     const isTooCostly = (isLenient: boolean): boolean =>
       program.estimateCost(deviceLimits, { isLenient }) > costPerCallMax
-    // A lenient cluster only warns, so that a template of an earlier release still gives valid claims.
+    // A lenient cluster only warns about these problems, so that a template stored by an earlier release
+    // still produces valid claims.
     return collect(
       problem !== undefined && { ...invalidValue(field, expression, problem.message), isTolerable: true },
       isTooCostly(false) && {

@@ -96,7 +96,7 @@ export function deviceProblems(at: string, device: Device, hasOwnPlacement: bool
   )
 }
 
-/** A slice, or each of its devices, says in exactly one way which nodes can use it. */
+/** Requires exactly one of the fields that say which nodes can use a slice or a device. */
 export function placementProblems(at: string, placement: Placement): Problems {
   const given = placementsOf(placement)
   const text = 'exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required'

@@ -8,7 +8,7 @@ import { dns1123LabelProblems, dns1123SubdomainProblems } from '../meta/names.ts
 
 /** Keeps an allocated claim until its devices have been released. */
 export const claimFinalizer = 'resource.kubernetes.io/delete-protection'
-/** On a claim made from a template: its name in the pod. */
+/** On a claim that was created from a template, this annotation holds the claim's name in the pod's spec. */
 export const podClaimAnnotation = 'resource.kubernetes.io/pod-claim-name'
 /** A namespace with this label may use devices that other claims hold. */
 export const adminAccessLabel = 'resource.kubernetes.io/admin-access'
@@ -24,7 +24,7 @@ export function deviceIdOf({ driver, pool, device }: DeviceName): string {
   return `${driver}/${pool}/${device}`
 }
 
-/** An attribute or capacity without a domain is in its driver's. */
+/** Adds the domain to the name of an attribute or capacity. The default domain is the driver's name. */
 export function qualify(driver: string, name: string): string {
   return name.includes('/') ? name : `${driver}/${name}`
 }

@@ -56,7 +56,10 @@ function setDefaults(claim: Claim): Claim {
   )
 }
 
-/** Drops the statuses of devices that are being deallocated, which a scheduler need not know about. */
+/**
+ * Drops the statuses of devices that are being deallocated, so that the scheduler does not have to remove
+ * them.
+ */
 function prepareForStatusUpdate(next: Claim, previous: Claim): Claim {
   const { status } = next
   if (status?.allocation || !status?.devices) return next

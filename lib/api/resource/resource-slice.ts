@@ -60,7 +60,8 @@ function validate({ spec }: ResourceSlice): Problems {
 function setDefaults(slice: ResourceSlice): ResourceSlice {
   const spec = withDefaults(slice.spec ?? {}, { driver: '' })
   const pool = withDefaults(spec.pool ?? {}, { name: '', generation: 0, resourceSliceCount: 0 })
-  // An empty list is dropped, unless both lists are set. Validation refuses that, and must see it.
+  // Drop an empty list, unless both lists are set. That combination is invalid, and validation must still see
+  // it.
   const kept = <T>(list: readonly T[] | undefined) =>
     list?.length || (spec.devices && spec.sharedCounters) ? list : undefined
   return withFields(slice, {

@@ -119,7 +119,7 @@ function claimUsage(claim: PersistentVolumeClaim): Resources {
   ])
 }
 
-/** The most devices of each class that the claim can be allocated. */
+/** The largest number of devices of each class that could be allocated to the claim. */
 function deviceUsage({ spec }: ResourceV1ResourceClaim): Resources {
   const totals = new Map<string, number>()
   for (const { exactly, firstAvailable = exactly ? [exactly] : [] } of spec?.devices?.requests ?? []) {
