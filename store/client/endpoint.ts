@@ -48,7 +48,7 @@ export interface EndpointEvents {
   ) => void
   /** Called when the member has answered a ping, which updates its `revision`. */
   readonly onRevision: (endpoint: Endpoint) => void
-  /** What depends on the connection, and so how soon its failure must be noticed. */
+  /** Says what currently depends on the connection, which determines how soon a failure must be detected. */
   readonly use: (endpoint: Endpoint) => keyof typeof silencesMs
   readonly onMessage: (endpoint: Endpoint, message: Message) => void
 }
@@ -223,8 +223,8 @@ export class Endpoint {
     if (this.#connection !== connection) return
     try {
       const messages = decodeMessages(frame)
-      // Pushed messages keep arriving when only the direction to the member is cut. While a response is
-      // awaited, they are therefore no sign of life.
+      // Pushed messages keep arriving if only the direction to the member is cut. So while a response is
+      // awaited, they do not prove that the connection works.
       if (messages.some(([type]) => !pushed.has(type))) this.#isAwaited = false
       if (!this.#isAwaited) this.#detector.heard()
       for (const message of messages) this.#message(message)

@@ -11,7 +11,10 @@ interface Member {
 }
 
 export class LaggingMembers {
-  /** The revision that each member must reach to be current, and since when another member has had it. */
+  /**
+   * For each member, the revision that it must reach to be current, and the time since which another member
+   * has had that revision.
+   */
   readonly #goals = new WeakMap<Member, { readonly revision: number; readonly sinceMs: number }>()
   readonly #lagging = new WeakSet<Member>()
 

@@ -116,7 +116,10 @@ class NativeClient implements StoreClient {
     return isNeeded ? 'watches' : 'nothing'
   }
 
-  /** Call this when the followers may soon be needed. */
+  /**
+   * Makes the failure detectors of all endpoints adopt their current deadlines. Call it when the followers
+   * may soon be needed.
+   */
   #expectAll(): void {
     for (const endpoint of this.#endpoints) endpoint.expect()
   }

@@ -274,9 +274,12 @@ export interface StoreClient {
    * How much longer than usual the store takes, if the client knows; see `lib/platform/timeouts/slowdown.ts`.
    */
   slowdown?(): number
-  /** Whether it is connected to a member that leads. Only a client that is told of changes can say. */
+  /**
+   * Whether the client is connected to the leader. Only a client that members notify of leader changes
+   * implements this.
+   */
   hasLeader?(): boolean
-  /** Whether any member responds. Only a client that stays connected to all of them can say. */
+  /** Whether any member responds. Only a client that stays connected to all members implements this. */
   isConnected?(): boolean
   /**
    * Calls `listener` when a member stops responding to the leader, which may mean that its machine is lost.

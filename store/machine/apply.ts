@@ -77,7 +77,10 @@ export class StoreState {
   index: LogIndex = toLogIndex(0)
   term: Term = toTerm(0)
   confState: ConfState | undefined
-  /** Excluded from every hash, because it reaches back further on members that were upgraded earlier. */
+  /**
+   * The lineage is excluded from every hash, because it starts at an earlier index on members that were
+   * upgraded earlier.
+   */
   lineage: Lineage = []
   /** The log index of the latest compaction. Its garbage is removed once a checkpoint covers this index. */
   compactIndex = 0

@@ -95,7 +95,8 @@ async function loadState(into: StateOnBackend, loading: Loading): Promise<number
   if (metadata) restoreMetadata(state, metadata)
   const reachedIndex = Math.max(lastIndex, logIndex, file.index, furthestIndex(backend, path))
   sometimes('store: a restart rolls back to the checkpoint', later.length > 0)
-  // Use one batch, because the records being deleted are the only other evidence of that index.
+  // Store the reached index in the same batch as the deletions, because the deleted records are the only
+  // other evidence of that index.
   backend.write(reachedIndex > file.index ? [...later, furthestWrite(reachedIndex)] : later)
   return reachedIndex
 }

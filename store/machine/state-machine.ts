@@ -87,9 +87,9 @@ export class StoreMachine implements StateMachine {
   /** The checkpoint in progress. */
   #checkpoint:
     | {
-        /** Callers that arrived after it started and need the next checkpoint. */
+        /** Callers that arrived after this checkpoint started, and therefore need the next one. */
         readonly waiting: ((error: Error | undefined) => void)[]
-        /** A snapshot install that is waiting for it to finish. */
+        /** A snapshot install that is waiting for this checkpoint to finish. */
         install: (() => void) | undefined
       }
     | undefined

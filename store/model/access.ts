@@ -20,7 +20,10 @@ export function isAdmin({ isEnabled, users }: Access, caller: Caller | undefined
   return !isEnabled || (users[caller?.user ?? '']?.includes('root') ?? false)
 }
 
-/** A span is covered if its start and every end of a permission inside it are covered. */
+/**
+ * Whether the caller may access a span. The span is covered if permissions cover its start, and also every
+ * point inside the span at which a permission ends.
+ */
 export function mayAccess(
   access: Access,
   caller: Caller | undefined,

@@ -184,7 +184,10 @@ function invalidityOf(operation: Operation): StoreErrorCode[] {
   ]
 }
 
-/** As in etcd, a put in a nested transaction may be followed by a delete in a later one. */
+/**
+ * Whether the operations could write a key twice. As in etcd, a put in a nested transaction may be followed
+ * by a delete in a later nested transaction.
+ */
 function writesTwice(operations: readonly Operation[]): boolean {
   const leaves = operations.map((each) => (each.type === 'txn' ? everyOperation(each.request) : [each]))
   const conflicts = (put: Operation, at: number): boolean =>

@@ -126,7 +126,10 @@ export class ModelStore {
     if (revision < this.#compactRevision) throw this.#compacted()
   }
 
-  /** The keys in `spans` at a revision. Omitting all others spares each write a copy of the store. */
+  /**
+   * Returns the keys in `spans` at a revision. The other keys are omitted, so that a write need not copy the
+   * whole store.
+   */
   #keysAt(revision: number, spans: readonly Span[]): Keys {
     const keys = new Map<string, KeyValue>()
     for (const span of spans)

@@ -37,7 +37,7 @@ function resultOf(outcome: OperationOutcome): OperationResult {
   }
 }
 
-/** Everything but the keys, which reads and watches cover. */
+/** Summarizes the state except for the keys, which are compared through reads and watches. */
 export function summarizeStore({ mvcc, leases, alarms, auth }: StoreState): string {
   return JSON.stringify({
     revisions: [mvcc.compactRevision, mvcc.revision],

@@ -20,7 +20,10 @@ export class RecordIdList {
     this.length += 1
   }
 
-  /** Yields the ids in order, once. It is a heapsort, so most of the work is done as the ids are taken. */
+  /**
+   * Yields the ids in order, and can be called only once. It uses heapsort, so most of the sorting happens
+   * incrementally as the ids are consumed.
+   */
   *inOrder(): Generator<RecordId> {
     for (let at = (this.length >> 1) - 1; at >= 0; at -= 1) this.#siftDown(at, at, this.length)
     for (let left = this.length - 1; left >= 0; left -= 1) {

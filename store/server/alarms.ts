@@ -27,7 +27,7 @@ export class AlarmOperations {
   alarm({ action, memberId, alarm }: AlarmRequest, respond: Responder<readonly Alarm[]>): void {
     if (action === 'get') {
       const list = () => this.#replica.alarms().filter((one) => alarm === 'none' || one.alarm === alarm)
-      // Respond without a quorum, because none confirms the reads of a member that has halted.
+      // Respond from the local state, because no quorum will confirm the reads of a member that has halted.
       if (this.#replica.hasLocalAlarm) respond(list())
       else this.#replica.read(false, respond, list)
     } else if (alarm === 'none') {
@@ -43,7 +43,8 @@ export class AlarmOperations {
   /** Raises this member's `nospace` alarm. Calls `done` once it is active or could not be raised. */
   raiseNoSpace(done: () => void): void {
     const { machine, raft } = this.#replica
-    // A full disk may also block the log. Do not delay the error for it; `tick` raises the alarm later.
+    // A full disk may also block the log, so do not make the client's error wait for the alarm. `tick` raises
+    // the alarm later.
     if (machine.state.alarms.of(raft.id, 'nospace') || machine.backend.status().isFull) done()
     else this.#change('activate', { memberId: raft.id, alarm: 'nospace' }, done)
   }

@@ -53,7 +53,8 @@ export function authorizedOperations(
     kv: checkedKeyValues(operations.kv, gate),
     leases: checkedLeases(operations.leases, gate),
     compaction: {
-      // Skedia's apiserver compacts without being root. etcd's API requires root in `etcd/calls.ts`.
+      // Any user may compact here, because Skedia's apiserver compacts without being root. For etcd's API,
+      // `etcd/calls.ts` requires root.
       compact: (request, respond) => {
         if (may(respond, isUser)) operations.compaction.compact(request, respond)
       },
@@ -95,7 +96,8 @@ function checkedKeyValues(
     txn: (request, respond, options) => {
       const check: Check = (state) => checkTxnAccess(state, caller, request)
       if (!may(respond, check)) return
-      // A long read also goes through the log, where it needs its caller.
+      // Pass the caller even for a read-only transaction, because a long read goes through the log and is
+      // authorized again at apply time.
       kv.txn(request, isReadOnly(request) ? rechecked(respond, check) : respond, { ...options, caller })
     },
   }
@@ -118,7 +120,8 @@ function checkedLeases(leases: ClientOperations['leases'], gate: Gate): ClientOp
       const check: Check = request.withKeys ? (state) => checkLeaseRead(state, caller, request.id) : isUser
       if (may(respond, check)) leases.timeToLive(request, rechecked(respond, check))
     },
-    // All leases or none, as in etcd: the caller must be allowed to read the keys of each.
+    // As in etcd, the caller must be allowed to read the keys of every lease. Otherwise the whole request is
+    // refused.
     list: (respond) => {
       const mayReadAll = (state: CheckedState, ids: readonly string[]): void => {
         for (const id of ids) checkLeaseRead(state, caller, id)

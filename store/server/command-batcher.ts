@@ -106,7 +106,8 @@ function sizeOf(command: Command): number {
     case 'txn':
       return commandBytes + command.request.length
     case 'auth':
-      // These have unbounded names and keys, and are rare enough to encode just to measure them.
+      // Auth commands have names and keys of any length, and are rare enough that they can be encoded just to
+      // measure them.
       return encodeFrame({ leaseClockMs: 0, commands: [command] }).length
     default:
       return commandBytes

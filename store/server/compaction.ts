@@ -54,7 +54,8 @@ export class CompactionOperations {
       clock,
       log,
       machine,
-      // Compactions do not count as bulk work, because that would slow down failover every few minutes.
+      // Only a requested defragmentation counts as bulk work. Counting compactions would slow down failover
+      // every few minutes.
       onRequestedStep: (bytes) => replica.raft.bulkWork.add(bytes),
     })
     this.#collector = new GarbageCollector(platform, {

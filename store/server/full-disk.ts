@@ -1,8 +1,8 @@
 /**
  * Keeps one member's full disk from stopping the cluster. The member asks the other voters whether they have
- * space. If a quorum has space, the member hands over its leadership and raises no alarm; it follows until
- * its reserve is used up, and then halts. Otherwise, as on a shared disk, the alarm stops puts so that
- * deletes fit.
+ * space. If a quorum has space, the member transfers its leadership and raises no alarm. It then runs as a
+ * follower until its reserve is used up, and halts. If no quorum has space, as on a shared disk, the member
+ * raises the `nospace` alarm, which stops puts and leaves room for deletes.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
@@ -15,7 +15,10 @@ import type { Replica } from './replica.ts'
 const requestName = 'has-space'
 
 export class FullDisk {
-  /** Whether the other voters with space are a quorum. Undefined until the disk is full and they answer. */
+  /**
+   * Whether the other voters that have space form a quorum. Undefined until this member's disk is full and
+   * the voters have answered.
+   */
   isDispensable: boolean | undefined
   readonly #log: Log
   readonly #replica: Replica

@@ -58,8 +58,8 @@ export class MemberMaintenance {
 
   /**
    * Makes a linearizable read, which shows that the log has been replayed. The only voter of a cluster serves
-   * after that read, so that not even a serializable read misses a write that it acknowledged before a crash.
-   * Any other member serves at once, because it must also serve without a quorum.
+   * only after that read, so that not even a serializable read misses a write that the voter acknowledged
+   * before a crash. Any other member serves at once, because it must also serve without a quorum.
    */
   #finishStartup(): void {
     const { replica, onServing, self } = this.#options

@@ -217,7 +217,8 @@ function raftHandlers(
     onLeadershipChange: () => replica.leadershipChanged(),
     onPeerSilent: (peer) => server.announceSilence(peer),
     onPeerRequest: (_from, data, response) => peerRequests.dispatch(data, response),
-    // A follower's lease clock only advances with entries, so a lease stamped by it could expire immediately.
+    // Stamp a forwarded entry with the leader's lease clock. A follower's lease clock advances only with
+    // entries, so a lease with the follower's stamp could expire immediately.
     onForwarded: (data) => withLeaseClock(data, replica.leaseClock.nowMs()),
     onRemoved,
     onForked: ({ index, leaderId }) =>

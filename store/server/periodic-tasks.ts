@@ -9,9 +9,9 @@ import { createServerMetrics, type ServerFacts } from './metrics.ts'
 import type { StoreService } from './service.ts'
 
 const tickMs = 250
-/** While the member has a leader, no traffic, and nothing that is due soon. */
+/** The tick interval while the member has a leader, no traffic, and nothing that is due soon. */
 const idleTickMs = 1_000
-/** More entries than this between two ticks are traffic. */
+/** The member counts as idle if it applies at most this many entries between two ticks. */
 const idleEntriesMax = 3
 /** A tick that is this late means that the process was paused. */
 const stallMs = 1_750

@@ -47,7 +47,10 @@ export class Reads {
   #unconfirmed = 0
   /** Reads that can be served, oldest first. They no longer time out. */
   readonly #ready: Ready[] = []
-  /** The next pages of large reads. They have their own slice, so no new read waits for them all. */
+  /**
+   * The next pages of large reads. They are served in a separate slice, so that a new read does not wait for
+   * all of them.
+   */
   readonly #pages: Ready[] = []
   /** Schedules the next slice. */
   #timer: Timer | undefined

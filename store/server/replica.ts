@@ -221,7 +221,10 @@ export class Replica {
     return this.raft.standing.leaderId !== undefined
   }
 
-  /** Whether the cluster goes on without this member, so that its clients are better off elsewhere. */
+  /**
+   * Whether the other members make progress while this member's disk is stalled, so that its clients should
+   * move to another member.
+   */
   get isOvertaken(): boolean {
     return this.raft.disk === 'overtaken'
   }

@@ -29,7 +29,10 @@ interface AppendedRenewal {
   readonly stampMs: number
 }
 
-/** For each lease. A client that renews twice a second reaches it after eight minutes. */
+/**
+ * The limit on unapplied renewals for each lease. A client that renews twice a second reaches the limit after
+ * eight minutes.
+ */
 const appendedMax = 1000
 
 export class StalledRenewals {
@@ -50,7 +53,8 @@ export class StalledRenewals {
   }
 
   /**
-   * A follower asks the leader. One of an earlier release does not know the request, and promises nothing.
+   * Renews a lease on the leader. A follower forwards the request. A leader of an earlier release does not
+   * know the request, so `done` then receives undefined.
    */
   renew(id: string, done: RenewalCallback): void {
     const { leaderId } = this.#replica.raft.standing
@@ -90,7 +94,7 @@ export class StalledRenewals {
       done(undefined)
       return
     }
-    // The read is linearizable, so it sees every revocation that has completed, and no later leader exists
+    // The read is linearizable, so it sees every completed revocation, and proves that no later leader exists
     // yet.
     replica.read<LeaseRenewed | undefined>(
       false,
@@ -112,7 +116,10 @@ export class StalledRenewals {
     )
   }
 
-  /** Appends a renewal in an entry of its own, so that its stamp is known. Only a leader can. */
+  /**
+   * Appends a renewal as an entry of its own, so that its lease clock stamp is known. Only a leader can do
+   * this.
+   */
   #append(id: string): LogIndex | undefined {
     const { leaseClock, machine, raft, isClosed } = this.#replica
     const earlier = this.#unapplied(id)

@@ -1,7 +1,7 @@
 /**
- * Tests the links between the members. Followers send each other nothing, so a firewall between
- * two of them would show only at the next election. Probes have no timer: each request for the member's
- * status sends them, and reports what has become of the earlier ones.
+ * Tests the links between the members. Followers send each other nothing, so a firewall between two followers
+ * would otherwise go unnoticed until the next election. Probes have no timer: each request for the member's
+ * status sends new probes, and reports the results of the earlier ones.
  */
 import { type Clock, livenessClock } from '../../lib/platform/clock.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
@@ -18,7 +18,10 @@ type Probed =
 
 /** The minimum interval between two probes of a peer. A response stays valid for as long. */
 export const probeEveryMs = 200
-/** When a peer is `unreachable`. One lost probe is not enough: it may only have found a dead connection. */
+/**
+ * A peer is `unreachable` after this much time and this many probes without a response. One lost probe is not
+ * enough, because it may have been sent on a dead connection.
+ */
 const silence = { minMs: 1_000, probesMin: 4 }
 /** A probe is forgotten after this long, because it says nothing about the link as it is now. */
 const timeoutMs = 5_000
@@ -55,7 +58,8 @@ export class PeerProbes {
     const atMs = clock.monotonicMs()
     const isWithin = (ms: number) => last !== undefined && atMs - last.atMs < stretchMs(ms, clock.slowdown())
     if (last && isWithin(probeEveryMs)) return last
-    // Every release responds to a request that it does not know, and any response proves both directions.
+    // Every release responds even to a request that it does not know, and any response proves that the link
+    // works in both directions.
     this.#raft.requestPeer({ to, data: packCells(['probe']), timeoutMs }, (response) => {
       if (response) this.#probed.set(to, { kind: 'responded', atMs: clock.monotonicMs() })
     })

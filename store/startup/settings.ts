@@ -149,7 +149,10 @@ function advertisedClients(flags: StoreFlags): readonly StoreUrl[] {
 
 type Cluster = NonNullable<StoreFlags['initialCluster']>
 
-/** Checked against this member's own name and URLs (etcd `advertiseMatchesCluster`). */
+/**
+ * Returns the initial cluster, after checking it against this member's own name and peer URLs (etcd
+ * `advertiseMatchesCluster`).
+ */
 function clusterOf(flags: StoreFlags, peerUrls: readonly StoreUrl[]): Cluster {
   const cluster = flags.initialCluster ?? peerUrls.map((url) => ({ name: flags.name, url }))
   const own = cluster.filter(({ name }) => name === flags.name).map(({ url }) => formatUrl(url))

@@ -9,7 +9,7 @@ import { type Branch, chooseBranch } from './compare.ts'
 import { isWithin, plainOf } from './read-range.ts'
 import { isSortedOrFiltered, type PagedRange } from './txn-codec.ts'
 
-/** What one turn of the event loop may scan, including the fixed cost of each key. */
+/** The most bytes that one turn of the event loop may scan, including the fixed cost of each key. */
 const scanBytesMax = 8 * 1024 * 1024
 /** The size of a record without its key and value. */
 const headBytes = 42

@@ -52,7 +52,7 @@ export function readRange(mvcc: Mvcc, request: PagedRange, bytesMax?: number): R
 export function* readWholeRange(mvcc: Mvcc, request: PagedRange, slice: Slice): Sliced<RangeResult> {
   const plain = plainOf(request)
   if (plain !== request && !request.keysOnly && request.sort?.target !== 'value') {
-    // The index is enough to choose the keys, so only their values are read.
+    // The index is enough to sort and filter the keys, so values are read only for the keys that are chosen.
     const chosen = yield* readWholeRange(mvcc, { ...request, keysOnly: true }, slice)
     const records: Uint8Array[] = []
     for (const head of chosen.records) {

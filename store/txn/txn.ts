@@ -198,7 +198,8 @@ function* runOnRange(
       return { type: 'delete', deleted: keys.length, previous }
     }
     case 'range': {
-      // Unlike `readTxn`, this has no byte limit. Only the proposer reads, so a limit would make it diverge.
+      // Unlike `readTxn`, this read has no byte limit. Only the proposing member performs the read, so a
+      // refusal would make that member diverge from the others.
       const skip = { records: [], more: false, count: 0 }
       const revision = mvcc.hasUncommitted ? mvcc.revision + 1 : mvcc.revision
       return {

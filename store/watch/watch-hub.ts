@@ -322,7 +322,10 @@ export class WatchHub {
     }
   }
 
-  /** Reads at least revision `from`, for those `candidates` whose cursors the scan passes. */
+  /**
+   * Reads revisions starting at `from`, and at least that one. Each of the `candidates` joins the scan when
+   * the scan reaches its cursor.
+   */
   *#scan(from: number, candidates: readonly Watcher[]): Sliced<Scan> {
     const slice = new Slice()
     const source = this.#source()

@@ -34,9 +34,10 @@ export function liveTables(directory: string): readonly string[] {
 }
 
 /**
- * Removes the last edit if its new table is missing, as LevelDB would refuse to open. LevelDB writes an edit
- * before it syncs the directory, so a power cut can keep the edit and lose the table's name. LevelDB deletes
- * the table's sources only after both syncs, so while all of them exist, removing the edit loses nothing.
+ * Removes the MANIFEST's last edit if its new table is missing, because LevelDB would refuse to open. LevelDB
+ * writes an edit before it syncs the directory, so a power cut can keep the edit and lose the table's
+ * directory entry. LevelDB deletes the files from which the table was built only after both syncs, so as long
+ * as all of those files exist, removing the edit loses nothing.
  */
 export function undoUnfinishedEdit(directory: string): void {
   const { path, edits = [] } = readManifest(directory) ?? {}

@@ -125,7 +125,8 @@ export class EtcdEndpoint {
     this.#streams.add(finish)
     this.#detector.expect()
     stream.onMessage = (message) => {
-      // An event is no sign of life during a call: events still arrive if only the other direction is cut.
+      // While a call is pending, an event does not prove that the connection works. Events keep arriving if
+      // only the direction to the member is cut.
       if (this.#calls === 0) this.#detector.heard()
       if (this.#streams.has(finish)) handlers.onMessage(message)
     }

@@ -36,8 +36,8 @@ export class EtcdWatches {
     this.#log = log
     this.#clock = clock
     this.#calls = calls
-    // Move the watches with the calls. An etcd member whose disk hangs fails calls, but keeps its watches
-    // open and silent (etcd 16276).
+    // When the calls move to another member, move the watches too. An etcd member whose disk hangs fails
+    // calls, but keeps its watches open and silent (etcd 16276).
     calls.onMove = () => {
       const stream = this.#stream
       if (stream === undefined || stream.endpoint === calls.endpoint) return

@@ -26,7 +26,10 @@ import { clusterVersion, etcdVersion } from './version.ts'
 const actions = { GET: 'get', ACTIVATE: 'activate', DEACTIVATE: 'deactivate', UNKNOWN: 'get' } as const
 const alarms = { NONE: 'none', NOSPACE: 'nospace', CORRUPT: 'corrupt', UNKNOWN: 'none' } as const
 const alarmNames = { none: 'NONE', nospace: 'NOSPACE', corrupt: 'CORRUPT' } as const
-/** Reported in place of a zero hash, which JSON would omit. etcd's hash begins with its bucket's name. */
+/**
+ * The hash that is reported in place of zero, which JSON would omit. It equals etcd's hash of an empty store,
+ * which covers only the bucket's name.
+ */
 const emptyHash = crc32c(Buffer.from('key'))
 const neverCompacted = -1
 
