@@ -46,7 +46,9 @@ const machineFaults = [
   { action: 'pause', undo: 'resume' },
   { action: 'cut', undo: 'heal' },
 ] as const
-/** Each hits the machine with both Leases. Its store member has this role. */
+/**
+ * Each row hits the machine that holds both Leases. `role` is the Raft role of that machine's store member.
+ */
 const localMachineRows = machineFaults.flatMap((fault) => [
   { ...fault, title: `local machine: ${fault.action}`, role: 'leader' } as const,
   { ...fault, title: `local machine, follower: ${fault.action}`, role: 'follower' } as const,
@@ -59,7 +61,7 @@ const effects: readonly FaultEffect[] = [
 ]
 const hungDisk: FaultEffect = { kind: 'hung-disk' }
 
-/** Clients leave a process that has failed, so the rounds alternate between the `targets`. */
+/** Clients move away from a process that has failed, so the rounds alternate between the `targets`. */
 const rows = [
   { title: 'store leader', targets: ['leader'], effects: [...effects, hungDisk] },
   { title: 'store follower', targets: ['follower', 'other-follower'], effects: [hungDisk] },
@@ -193,7 +195,8 @@ async function benchSequences(
   for (const kind of ['kill', 'pause'] as const)
     await measure(`quorum: returns after a ${kind}`, options, async (round) => {
       await trials.untilWhole()
-      // The outages end at different points of an attempt to acquire a Lease.
+      // Each round's outage has a different length, so that it ends at a different point of an attempt to
+      // acquire a Lease.
       const quorum = ['leader', 'follower'].map((target) => ({ kind, target }))
       await trials.inflict(quorum, outageMs + 1500 * round)
       return observe(cluster, trials.probe)

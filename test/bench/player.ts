@@ -19,8 +19,9 @@ const recorderFiles = /\/(turn-recorder|node\/recorder)\.ts$/
 const warmUpSeconds = 3
 
 /**
- * Two equal stores differ in throughput by several percent, which is more than the record costs. So this
- * counts the profiler's samples in the recorder. Their share bounds the throughput that it can take.
+ * Measures the cost of recording elections. The throughput of two identical stores differs by several
+ * percent, which is more than that cost. So the benchmark counts the profiler's samples in the recorder
+ * instead. Their share is an upper bound on the loss of throughput.
  */
 export async function benchRecording({
   seconds,
@@ -63,7 +64,10 @@ export async function benchRecording({
   await withCleanup(measure, () => cluster.close())
 }
 
-/** Ten clients share a register, and the last read is stale, so the longest valid order has all the rest. */
+/**
+ * Measures the report of a large history. Ten clients share a register, and only the last read is stale, so
+ * the longest valid order contains all other operations.
+ */
 export async function benchReport({
   operations,
   rounds,

@@ -15,7 +15,7 @@ export interface ProfileOptions {
   readonly clients: number
   readonly seconds: number
   readonly top: number
-  /** `cpu-prof` records every member, and a clinic tool the leader. */
+  /** `cpu-prof` profiles every member. A clinic tool profiles only the leader. */
   readonly tool: ClinicTool | 'cpu-prof'
   readonly grpc?: true
   readonly tls: boolean

@@ -51,7 +51,7 @@ export async function listTests(
 ): Promise<readonly E2eTest[]> {
   const specs = await invoke(binary, 'list', listTimeoutMs, [
     '--ginkgo.dry-run',
-    // Without a kubeconfig or a host, the suite would look for a cluster around itself.
+    // Without a kubeconfig or a host, the suite would try the in-cluster configuration.
     '--host=https://127.0.0.1:1',
     ...focus.map((pattern) => `--ginkgo.focus=${pattern}`),
     ...[outsideTests, ...skip].map((pattern) => `--ginkgo.skip=${pattern}`),

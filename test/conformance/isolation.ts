@@ -9,7 +9,7 @@ import { kill } from 'node:process'
 import type { Files } from '../../lib/platform/files.ts'
 
 const resolverAddress = '127.0.0.53'
-/** Where the nodes, which have namespaces of their own, reach the run's. */
+/** The address at which the nodes, which have network namespaces of their own, reach the run's namespace. */
 export const runAddress = '198.18.0.1'
 
 /** `$0` is the directory with the replacement files. The shell stays, as process 1, to reap orphans. */

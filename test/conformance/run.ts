@@ -57,7 +57,7 @@ export async function runConformance(options: RunOptions, context: RunContext): 
     const id = `batch-${batchCount}`
     for (const result of await runTests(binary, { id, kubeconfig: `${cluster}/kubeconfig`, names })) {
       const { test, seconds } = result
-      // A test that has failed stays failed unless it passes.
+      // In a rerun of a failed test, any result other than a pass counts as a failure.
       const rerunVerdict = result.verdict === 'passed' ? 'passed-alone' : 'failed'
       const verdict = results.has(test) ? rerunVerdict : result.verdict
       results.set(test, { test, verdict, seconds })

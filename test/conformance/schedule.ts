@@ -17,7 +17,7 @@ export interface Schedule {
 
 const batchSeconds = 180
 const unknownTestSeconds = 30
-/** Creating and deleting the test's namespace. */
+/** The least time that a test takes, for creating and deleting its namespace. */
 const testSecondsMin = 10
 
 /** `earlier` supplies the expected durations. */

@@ -7,7 +7,7 @@ import { runConformance } from './run.ts'
 
 const platform = createNodePlatform({ component: 'conformance', logLevel: 'silent' })
 const interruption = new AbortController()
-// Each running process listens.
+// Each running process adds a listener to this signal.
 setMaxListeners(0, interruption.signal)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
   process.on(signal, () => interruption.abort(new Error('interrupted')))

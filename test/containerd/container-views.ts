@@ -103,7 +103,7 @@ async function addImages(node: RealNode, containerd: Containerd | undefined): Pr
     ...['sh', 'cat', 'grep', 'sed', 'env', 'stat', 'awk'].map(
       (name): LayerEntry => ({ type: 'symlink', name: `bin/${name}`, target: 'busybox' }),
     ),
-    // BusyBox would give up the privileges of a setuid file.
+    // Use the host's `cat` and its libraries, because BusyBox would drop the privileges of a setuid file.
     ...(libraries ?? []).map((name): LayerEntry => ({ type: 'file', name, body: read(name) })),
     { type: 'file', name: 'capable/cat', body: read('/bin/cat'), attribute: 'security.capability' },
     { type: 'file', name: 'setuid/cat', body: read('/bin/cat'), mode: 0o4755 },
@@ -134,7 +134,10 @@ export function differencesOf(theirs: View, ours: View): readonly string[] {
 /** The capabilities that containers get by default, and those that the generator adds. */
 const commonCapabilities = 0xa80c35fbn
 
-/** Without what depends on the machine: its devices, kernel features, file systems and rare capabilities. */
+/**
+ * Removes the parts of a view that depend on the machine: its devices, kernel features, file systems and rare
+ * capabilities.
+ */
 export function portable(view: View): View {
   return view
     .filter(

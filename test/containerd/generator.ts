@@ -1,10 +1,13 @@
-/** Generates the layers of an image. There are few names, so that entries meet. */
+/** Generates the layers of an image. It uses only a few names, so that entries often have the same path. */
 import fc from 'fast-check'
 import type { LayerEntry } from './layer-archive.ts'
 
 export type Layers = readonly (readonly LayerEntry[])[]
 
-/** Only the last part of a name, because an implied directory of this name is a known difference. */
+/**
+ * This name is used only as the last part of a path, because an implied directory with such a name is a known
+ * difference from containerd.
+ */
 const notUtf8 = '\xff\xfe'
 const part = fc.constantFrom('a', 'a', 'a', 'b', 'b', 'c', 'c', 'd e', '\xc3\xa9', '-1')
 const path = fc.array(part, { minLength: 1, maxLength: 3 }).map((parts) => parts.join('/'))
@@ -43,12 +46,18 @@ export const layers: fc.Arbitrary<Layers> = fc
   )
   .map(withoutFirstOpaque)
 
-/** In the first layer, containerd deletes the layer's own implied directories below an opaque one. */
+/**
+ * Removes opaque whiteouts from the first layer. There, containerd deletes the layer's own implied
+ * directories below an opaque directory.
+ */
 function withoutFirstOpaque([first = [], ...rest]: Layers): Layers {
   return [first.filter(({ name }) => !name.endsWith('.wh..opq')), ...rest]
 }
 
-/** A whiteout of the layer's own entry is a deliberate difference. */
+/**
+ * Removes whiteouts of entries in the same layer, because Skedia deliberately differs from containerd on
+ * those.
+ */
 function withoutOwnWhiteouts(entries: readonly LayerEntry[]): readonly LayerEntry[] {
   return entries.filter((one) => {
     const hidden = /\/\.wh\.([^.].*)/.exec(one.name)?.[1]

@@ -35,7 +35,7 @@ async function bench(unpackers: Unpackers): Promise<void> {
     { length: 50 },
     (_, at): LayerEntry => ({ type: 'file', name: `${at}`, sizeBytes: 1e7 }),
   )
-  // It compresses to about half, as programs do.
+  // This content compresses to about half its size, as programs do.
   const content = Buffer.from(randomBytes(1 << 19).toString('hex'))
   for (const [title, entries] of [
     ['50,000 directories', packages],

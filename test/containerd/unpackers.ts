@@ -15,7 +15,10 @@ import { archiveOf, writeImage } from './layer-archive.ts'
 export type Tree = readonly string[]
 
 const refused: Tree = ['refused']
-/** containerd accepts each layer alone. Skedia must accept the image, and there is no tree to compare. */
+/**
+ * The result if containerd refuses the image but accepts each layer alone. Skedia must then accept the image,
+ * but there is no tree to compare.
+ */
 const refusedTogether: Tree = ['refused together']
 const unrelatedLayer: Layers[number] = [{ type: 'file', name: 'unrelated' }]
 const startTimeoutMs = 60_000
@@ -49,7 +52,8 @@ export class Unpackers {
   async treeOfContainerd(layers: Layers): Promise<Tree> {
     const name = await this.#tryContainerd(layers)
     if (name !== undefined) return this.#list(`ctr --address containerd.sock images mount ${name} "$0" >&2`)
-    // An upper layer must stay one, because containerd unpacks the first layer by other rules.
+    // Put each upper layer on top of an unrelated one, because containerd unpacks the first layer by
+    // different rules.
     for (const [index, one] of layers.entries())
       if ((await this.#tryContainerd(index === 0 ? [one] : [unrelatedLayer, one])) === undefined)
         return refused
@@ -122,7 +126,8 @@ export class Unpackers {
     const list = `${pack} | tar -tvv --utc --full-time ${flags}`
     const text = await this.#shell(`mkdir "$0" && ${mount} && ${list} && umount "$0"`)
     const lines = text.replaceAll('\n  x: ', ' x:').replace(/ +/g, ' ').trim().split('\n')
-    // The root comes from a container's writable layer, and the time of unpacking differs.
+    // Skip the root directory, which comes from a container's writable layer, and mask the time of unpacking,
+    // which differs between runs.
     return lines.slice(1).map((line) => line.replace(/ 20[2-9]\d-\S+ \S+/, ' now'))
   }
 

@@ -21,7 +21,10 @@ export interface CommandResult {
 /** Applies to each test and to each file. */
 export const testTimeoutMs = 300_000
 
-/** The pause is as long as the probe took, because one that runs a command would otherwise occupy a core. */
+/**
+ * Within these bounds, the pause between probes is as long as the last probe took. A probe that runs a
+ * command would otherwise occupy a core.
+ */
 const pollMs = { min: 100, max: 1000 }
 
 /** A member or process in `skedia status -o json`. */

@@ -9,11 +9,14 @@ import { User } from './user.ts'
 
 const minuteMs = 60_000
 export const enduranceMs = 10 * minuteMs
-/** Timeouts need this long to adapt. */
+/** The cluster's timeouts need this long to adapt to the machine. */
 const settlingMs = minuteMs
 const writeTimeoutMs = 30_000
 const pauseMs = 500
-/** A failure is reported with its machine's log since this long before, as the cluster is then purged. */
+/**
+ * A failure is reported with this much of its machine's preceding log, because the cluster is purged after
+ * the test.
+ */
 const contextMs = 10_000
 
 export interface Endurance {
@@ -22,13 +25,19 @@ export interface Endurance {
   readonly failures: readonly string[]
   /** After the first minute. */
   readonly elections: number
-  /** How many more controller-managers and schedulers have led than the two that must. */
+  /** The number of controller-managers and schedulers that have led, minus the two initial leaders. */
   readonly leaseMoves: number
-  /** How often one of them had to stop, after the first minute, because it could not renew its Lease. */
+  /**
+   * How often a leading controller-manager or scheduler had to stop after the first minute, because it could
+   * not renew its Lease.
+   */
   readonly missedRenewals: number
 }
 
-/** Each write uses a new connection, as kubectl does. The logs are read because asking would add load. */
+/**
+ * Each write uses a new connection, as kubectl does. Elections are counted from the logs, because polling the
+ * status would add load.
+ */
 export async function endure(
   machines: readonly E2eCluster[],
   writers: readonly E2eCluster[],

@@ -23,7 +23,10 @@ export function controlPlaneLayout(...numbers: readonly number[]): string {
   return numbers.map((number) => 'm# a# c# s# n# p#'.replaceAll('#', `${number}`)).join(', ')
 }
 
-/** Holds `status` to its promise: writes, watches, scaling and scheduling go on without any one machine. */
+/**
+ * Checks what `skedia status` promises: writes, watches, scaling and scheduling continue after the loss of
+ * any one machine.
+ */
 export async function loseEachMachine(t: Test, cluster: E2eCluster): Promise<void> {
   const trials = new FailureTrials(cluster)
   const file = defined(readClusterFile(cluster.platform.files, cluster.dir), 'cluster.json')

@@ -62,7 +62,10 @@ export class Machine extends E2eCluster {
     await this.mustSkedia('join', ...(await through.joinArguments(role)), '--detach')
   }
 
-  /** What its dashboard plays. The records of other hosts are fetched only while somebody watches. */
+  /**
+   * Returns the election trace that this machine's dashboard plays. The records of other hosts are fetched
+   * only while a viewer is connected, so this runs `skedia top` first.
+   */
   async elections(): Promise<Trace> {
     await this.mustSkedia('top', '--once')
     const { port, token } = JSON.parse(readFileSync(clusterPaths(this.dir).control, 'utf8'))
@@ -84,7 +87,7 @@ export class Machine extends E2eCluster {
     ip([`link set ${this.namespace} ${isConnected ? 'master lan' : 'nomaster'}`], prefix)
   }
 
-  /** Its peers see no connection close. */
+  /** Disconnects the machine before killing its processes, so that its peers see no connection close. */
   powerOff(): void {
     this.setConnected(false)
     this.killEverything()

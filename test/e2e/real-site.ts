@@ -47,12 +47,13 @@ export class RealSite implements Site {
   async run(machine: string, [command = '', ...args]: readonly string[]): Promise<CommandReply> {
     const cluster = this.#clusters().get(machine)
     if (cluster === undefined) throw new Error(`there is no machine ${machine}`)
-    // A machine is not Ready without the others, which the operator starts next.
+    // Use a short timeout for `up`. A machine cannot become Ready without the others, which the operator
+    // starts next.
     const timeout = command === 'up' ? ['--timeout=10'] : []
     const result = await cluster.skedia(command, ...args, ...timeout, ...machineFlagsOf(command))
     if (command !== 'status') this.history.push(`${machine}: ${command} ${args[0] ?? ''} → ${result.code}`)
     const { status, ...outcome } = outcomeOf(command, result)
-    // The machine that runs the test may be short of either.
+    // Ignore shortages of disk space and CPU, which the machine that runs the test may really have.
     const problems = status?.problems.filter(({ code }) => code !== 'disk-low' && code !== 'cpu-shortage')
     return problems ? { ...outcome, advice: problems.map(({ fixes }) => fixes) } : outcome
   }

@@ -41,7 +41,10 @@ export class RealLifeMachine implements Machine {
   readonly address = '127.0.0.1'
   readonly quotaBytes: number = 32 * 2 ** 20
   readonly busybox: Uint8Array = this.platform.files.readBytes('/bin/busybox')
-  /** For the first `skedia up`. They lower the quota, and leave all else at its default. */
+  /**
+   * The flags of the first `skedia up`. They lower the store's quota, and leave all other settings at their
+   * defaults.
+   */
   readonly flags: readonly string[] = ['--config', `${userDirectory}/cluster.yaml`]
   dir = `${diskDirectory}/cluster`
   #client: { readonly api: ApiClient; readonly credentials: string } | undefined
@@ -196,7 +199,8 @@ export class RealLifeMachine implements Machine {
   }
 
   async makeReadOnly(directory: string): Promise<() => Promise<void>> {
-    // It is prepared out of sight, because a mount cannot become read-only while a file is open for writing.
+    // Make a new bind mount read-only and then move it into place, because an existing mount cannot become
+    // read-only while a file is open for writing.
     await this.#sh(`copy=$(mktemp -d -p /run); mount --rbind ${directory} $copy
       mount -o remount,bind,ro $copy; mount --move $copy ${directory}`)
     return () => this.reboot({ losesUnsynced: false })
@@ -247,7 +251,7 @@ export class RealLifeMachine implements Machine {
   }
 }
 
-/** The processes of two nodes have the same ports, but their own kubeconfigs. */
+/** The processes of two nodes have the same ports, so the path of the kubeconfig is compared too. */
 function isCommandLineOf(spec: ProcessSpec, commandLine: string): boolean {
   const port = /--healthz-bind-address=[\d.]+:(\d+)/.exec(commandLine)?.[1]
   return (

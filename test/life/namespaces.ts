@@ -24,13 +24,16 @@ const initScript = `
   echo "$pid"
   while :; do sleep 1000 & wait; done`
 
-/** EXT4_IOC_SHUTDOWN discards what is not on the disk. Process 1 ends before any other can react. */
+/**
+ * EXT4_IOC_SHUTDOWN discards the data that is not yet on the disk. Process 1 is then killed at once, before
+ * any other process can react.
+ */
 const powerCutScript = `
   my ($pid, $flag) = ($ARGV[0], pack('L', $ARGV[1]));
   open(my $disk, '<', "/proc/$pid/root${diskDirectory}") or die $!;
   ioctl($disk, 0x8004587d, $flag) or die $!;
   kill('KILL', $pid)`
-/** With the journal alone flushed, new files exist and are empty. */
+/** A flag of EXT4_IOC_SHUTDOWN. If only the journal is flushed, new files exist afterwards but are empty. */
 const flushesJournal = '1'
 const flushesNothing = '2'
 

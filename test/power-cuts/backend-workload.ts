@@ -73,7 +73,10 @@ function open(directory: string): Promise<Backend> {
   return createLevelHost({ directory, clock: createNodeClock() }).open('db-1', { onFailure })
 }
 
-/** Each has a key of its own, which shows whether it survived. Some are large enough to fill a memtable. */
+/**
+ * Each batch writes a key of its own, which shows whether the batch survived. Some batches are large enough
+ * to fill a memtable.
+ */
 function batchesOf(seed: bigint): readonly (readonly BackendWrite[])[] {
   const random = seededRandom(seed).fork('batches')
   return Array.from({ length: batchCount }, (_, index) => {

@@ -18,7 +18,10 @@ export interface CheckResult {
 
 const seedCount = 10
 
-/** Of `test/planted`. The others change nothing that the specification has, such as a timeout. */
+/**
+ * The bugs of `test/planted` that TLC must reject. The other bugs change only things that the specification
+ * omits, such as a timeout.
+ */
 const plantedBugs = [
   'a-vote-counts-for-every-voter',
   'a-voter-ignores-the-candidates-log',

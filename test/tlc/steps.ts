@@ -95,7 +95,7 @@ class Translator {
     this.#members.set(id, member)
     const images = [disk, ...writes.map((write) => write.image)]
     const exact = images.findIndex((other) => `${other}` === `${image}`)
-    // A crash can come between the install of a snapshot and the report of it.
+    // A member can crash after it has installed a snapshot and before it has reported the install.
     const kept =
       exact >= 0 ? exact : images.findIndex(([term, vote]) => term === image[0] && vote === image[1])
     for (let count = 0; count < kept; count += 1) this.#step(member, 'Sync')
@@ -159,7 +159,7 @@ class Translator {
     if (cause.type === 'install') {
       const isCovered = member.writes.every(({ sequence }) => sequence !== undefined)
       this.#write(member, image, 'Install', state.last.index)
-      // It is durable already, so it waits only for the writes before it.
+      // The installed snapshot is already durable, so it waits only for the writes before it.
       if (isCovered) for (const write of member.writes) write.sequence ??= member.submitted
       this.#sync(member, member.durable)
       return

@@ -75,7 +75,10 @@ export function resultOf(
   return { violated, states, steps: output.match(/^State \d+: </gm)?.length ?? 0 }
 }
 
-/** A trace names a new member for each one that was added, so their number has no bound. */
+/**
+ * Returns the members that the model's constants name. A trace uses a new name for each added member, so
+ * there is no fixed list.
+ */
 export function membersOf({ constants }: Pick<Model, 'constants'>): readonly string[] {
   return [
     ...new Set([

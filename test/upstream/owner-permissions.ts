@@ -36,7 +36,10 @@ const references: Readonly<Record<string, readonly object[]>> = {
   unknown: owner('farm.test/v1', 'Unicorn', true, 'v'),
 }
 
-/** Each user creates an object with each reference, and gives it to three existing objects. */
+/**
+ * Each user creates an object with each owner reference, and also adds that reference to three existing
+ * objects.
+ */
 export async function ownerOutcomes({ send, wait }: Server): Promise<ReadonlyMap<string, string>> {
   const version = { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: { type: 'object' } } }
   await send('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {

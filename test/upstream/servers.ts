@@ -29,7 +29,7 @@ export function featuresOf(version: KubernetesVersion, isLenient = false): Featu
   return resolveFeatures({ version, isLenient, gates: { MutatingAdmissionPolicy: true } })
 }
 
-/** It is off by default, and changes nothing for an administrator. */
+/** This admission plugin is off by default. Enabling it changes nothing for an administrator. */
 const ownerPlugin = 'OwnerReferencesPermissionEnforcement'
 
 export const runtimeConfig = { 'admissionregistration.k8s.io/v1alpha1': true }

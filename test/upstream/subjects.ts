@@ -33,7 +33,10 @@ export function subjectsOf(topic: string, version: KubernetesVersion = latestVer
   return all.filter(({ since = version }) => since <= version)
 }
 
-/** The file of a topic's outcomes. That of a later release has only what differs from the oldest. */
+/**
+ * The file of a topic's outcomes. The file of a later release has only the outcomes that differ from those of
+ * the oldest release.
+ */
 export function outcomesPath(topic: string, version: KubernetesVersion): string {
   return `${directory}/outcomes/${version === oldestVersion ? '' : `${version}/`}${topic}.tsv`
 }

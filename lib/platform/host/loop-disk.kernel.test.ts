@@ -1,5 +1,5 @@
 /**
- * A broken guard would shut down the file system that it is aimed at. Every path here is therefore on a tmpfs
+ * A broken guard would shut down the file system at the given path. Every path here is therefore on a tmpfs
  * or a loop disk that this file has mounted.
  */
 import { execFileSync } from 'node:child_process'

@@ -58,7 +58,7 @@ export function findAbandoned(kind: string): readonly string[] {
 /**
  * - `abandoned`: this user created `path`, which need not exist any more, in a process that has ended.
  * - `unproven`: the name indicates the same, but has no checksum, as in releases up to 0.9.0. The directory
- * may be a copy.
+ *   may be a copy.
  * - `kept`: anything else.
  */
 export function abandonmentOf(path: string): 'abandoned' | 'unproven' | 'kept' {

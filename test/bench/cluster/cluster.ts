@@ -28,7 +28,10 @@ type Pids = ReadonlyMap<string, number>
 
 const pollMs = 2_000
 const startSecondsMax = 300
-/** Skedia's apiserver lets the fake nodes' certificate impersonate them. Kubernetes needs a policy for it. */
+/**
+ * Skedia's apiserver lets the fake nodes' certificate impersonate each of those nodes. kube-apiserver needs
+ * this ABAC policy to allow the same.
+ */
 const fakeNodesPolicy = {
   apiVersion: 'abac.authorization.kubernetes.io/v1beta1',
   kind: 'Policy',
@@ -68,7 +71,10 @@ function checkOptions({ upstream, nodes }: ClusterBenchOptions): void {
   requireUpstreamPrograms(`${upstream}/kube-apiserver`)
 }
 
-/** It takes over the CA and the ports of the stopped cluster, so the fake nodes run with the same command. */
+/**
+ * Measures Kubernetes' control plane. It takes over the CA and the ports of the stopped cluster, so the fake
+ * nodes run with the same command.
+ */
 async function measureUpstream(
   cluster: E2eCluster,
   [path = '', ...args]: readonly string[],

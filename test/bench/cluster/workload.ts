@@ -58,7 +58,10 @@ export class Workload {
       .filter(({ lastTransitionTime }) => Date.parse(lastTransitionTime ?? '') <= wallMs).length
   }
 
-  /** The controller-manager's and the scheduler's Lease: changes of holder, and the older renewal. */
+  /**
+   * Reads the Leases of the controller-manager and the scheduler. Returns their total number of holder
+   * changes, and the older of their renewal times.
+   */
   async leaderLeases(): Promise<{ readonly transitions: number; readonly renewedMs: number }> {
     const names = ['kube-controller-manager', 'kube-scheduler']
     const found = await this.#run((client) =>

@@ -56,7 +56,7 @@ type Layout = (typeof layouts)[keyof typeof layouts]
 /** Lets the work of a start finish. */
 const settleMs = 30_000
 const startTimeoutMs = 300_000
-/** Both sides have the processes of all but the last group. */
+/** The groups of processes that are measured. Skedia and Kubernetes both have all groups except the last. */
 const groups = {
   'the control plane': /^[macs]\d/,
   'its store': /^m\d/,
@@ -167,7 +167,8 @@ async function startCost(started: Pick<E2eCluster, 'pids'>, ms: number): Promise
 }
 
 async function compareStarts(start: (layout: Layout) => Promise<StartCost>): Promise<Figures> {
-  // The first start after a build fills the code caches, which must not flatter the ratio.
+  // Measure the minimal layout first. The first start after a build is slower because it fills the code
+  // caches, and that must not make the other layouts look cheap by comparison.
   const minimal = await start(layouts.minimal)
   const plain = await start(layouts.default)
   const machines = await start(layouts.machines)

@@ -14,7 +14,8 @@ const set = defined(
 const whole: AnyModel = models[set.model](set.initial)
 const model = variant === 'plain' ? { init: whole.init, step: whole.step } : whole
 const cases = set.load()
-// In four of Knossos' histories no operation returned, which only the whole model accepts.
+// In four of Knossos' histories no operation returned. Only the full model accepts those, and not the one
+// reduced to `init` and `step`.
 const modelFor = (history: readonly Generated[]) =>
   history.some(({ returnMs }) => returnMs !== undefined) ? model : whole
 
@@ -26,6 +27,6 @@ function measure() {
 }
 
 const first = measure()
-// A property checks many histories in one process. The fifth pass shows that speed.
+// A property test checks many histories in one process. The fifth pass measures the speed after that warm-up.
 const warm = Array.from({ length: set.isSearchable ? 4 : 0 }, measure).at(-1)
 console.log(JSON.stringify({ ...first, warmMs: warm?.cpuMs }))

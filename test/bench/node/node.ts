@@ -38,7 +38,10 @@ export async function benchNode(options: NodeBenchOptions): Promise<void> {
   })
 }
 
-/** The node's processes are those that name `directory` in their arguments, and new shims of Skedia's. */
+/**
+ * Measures one node. Its processes are those that have `directory` in their arguments, and the shims that
+ * Skedia starts during the measurement.
+ */
 async function measure(
   label: string,
   user: User,

@@ -58,7 +58,10 @@ export async function benchBindings(options: BindingOptions): Promise<void> {
   })
 }
 
-/** Both read one configuration, which lifts kube-scheduler's limit of 50 requests a second. */
+/**
+ * Both schedulers read the same configuration file, which lifts kube-scheduler's limit of 50 requests a
+ * second.
+ */
 function schedulerCommands(
   { dir, kubeconfig }: E2eCluster,
   { kubeScheduler }: BindingOptions,
@@ -139,7 +142,10 @@ async function timeBindings(
   }
 }
 
-/** The workloads' objects look stored, and the apiserver creates none that has a resourceVersion. */
+/**
+ * Clears the resourceVersion. The workloads build objects that look stored, and the apiserver refuses to
+ * create an object that has a resourceVersion.
+ */
 function unsaved<T extends { readonly metadata: object }>(object: T): T {
   return { ...object, metadata: { ...object.metadata, resourceVersion: '' } }
 }

@@ -17,7 +17,7 @@ import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { debianImage } from '../workloads/debian-images.ts'
 
 const registry = { name: 'registry.test', address: '198.51.100.1' }
-/** Of every response, and of the TLS handshake. */
+/** The latency that the registry adds to every response and to the TLS handshake. */
 const latencyMs = 300
 
 writeFileSync('resolv.conf', 'nameserver 127.0.0.53\nsearch .\n')

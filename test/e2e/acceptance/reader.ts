@@ -5,12 +5,15 @@ import { installClinic } from '../../../lib/platform/node/profiling/clinic.ts'
 import { commandsOf } from '../manual.ts'
 import { Terminal } from './terminal.ts'
 
-/** What the page leaves to its prose. Each pattern selects the lines that it matches. */
+/**
+ * The behaviour of commands that a page describes only in prose. Each pattern selects the command lines that
+ * it matches.
+ */
 export interface Prose {
   readonly skipped?: RegExp
-  /** These keep running. The reader goes on once the second pattern matches their output. */
+  /** Commands that keep running. The reader continues once the second pattern matches their output. */
   readonly running?: readonly [RegExp, RegExp]
-  /** These end with exit code 1. */
+  /** Commands that end with exit code 1. */
   readonly failing?: RegExp
 }
 

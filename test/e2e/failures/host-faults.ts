@@ -127,7 +127,10 @@ class Site {
     return this.machine.sh(`${this.skedia} ${args}`)
   }
 
-  /** Waits until two new attempts in a row have timed out on these links, and succeeded on all others. */
+  /**
+   * Waits until two new attempts in a row have timed out on each of the `silent` links, and have succeeded on
+   * all other links.
+   */
   async untilSilent(silent: readonly string[], among: readonly string[] = links): Promise<void> {
     const sizes = new Map(among.map((link) => [link, this.#sizeOf(link)]))
     await this.#until(() =>

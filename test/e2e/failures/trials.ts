@@ -15,7 +15,10 @@ import { outsideTarget } from './outside-target.ts'
 export interface Limits {
   readonly holdMs: number
   readonly boundMs: number
-  /** An earlier failure. This one begins as soon as those processes respond again. */
+  /**
+   * A failure to inject first. The measured failure begins as soon as the processes of this earlier one
+   * respond again.
+   */
   readonly after?: Failure
   /** Runs while the fault still lasts, with the name of its process. */
   readonly during?: (name: string) => Promise<unknown>
@@ -62,7 +65,7 @@ export class FailureTrials {
     })
   }
 
-  /** Holds a failure for some time, whatever becomes of the work. */
+  /** Holds a failure for `durationMs`, without checking whether the cluster makes progress meanwhile. */
   inflict(failure: Failure, durationMs: number): Promise<void> {
     return this.#newNemesis().during(failure, () => sleep(this.#cluster.platform.clock, durationMs))
   }

@@ -49,7 +49,10 @@ export function terminalsWork(name: string, alteration: string): HostCase {
   ]
 }
 
-/** The advice gives back the unaltered host, so these cases need no cluster. */
+/**
+ * A case in which `skedia up` refuses to start. Following its advice restores the unaltered host, so the case
+ * does not need to start a cluster.
+ */
 export function upRefuses(alteration: string, cause: string): HostCase {
   return [
     `up --runtime runc refuses, and its advice works, after: ${alteration}`,

@@ -40,7 +40,7 @@ export async function cause(site: Site, event: TrafficEvent): Promise<unknown> {
     case 'lose-machine':
       return loseMachine(site, event.node)
     case 'down':
-      // The pods' grace period gets no exception.
+      // No exception is granted here, so traffic must keep working during the pods' grace period.
       await site.skedia('down')
       return site.except('cluster starts', undefined, () => site.up())
     default:
@@ -48,7 +48,10 @@ export async function cause(site: Site, event: TrafficEvent): Promise<unknown> {
   }
 }
 
-/** Without the API, all traffic must work again before the API returns. */
+/**
+ * Restarts processes. Unless `hasApi` is set, the apiservers are down meanwhile, and all traffic must work
+ * again before they return.
+ */
 async function restart(site: Site, names: readonly string[], hasApi: boolean): Promise<void> {
   const apiservers = processesOfKind(site.cluster, 'apiserver')
     .map(({ name }) => name)
@@ -78,7 +81,10 @@ async function restart(site: Site, names: readonly string[], hasApi: boolean): P
   await started
 }
 
-/** The proxy has never seen the policy that selects one of the two pods. */
+/**
+ * Starts two pods while the node's proxy is down. The proxy has never seen the NetworkPolicy that selects one
+ * of them.
+ */
 async function startPodsWithoutProxy(site: Site, node: string): Promise<void> {
   const proxy = node.replace('n', 'p')
   const free = `free-${nowMs()}`
@@ -99,7 +105,10 @@ async function startPodsWithoutProxy(site: Site, node: string): Promise<void> {
   )
 }
 
-/** The published ports get their exception only when `f1` is next. */
+/**
+ * Upgrades the cluster. Published ports may fail only from the moment at which the forwarder `f1` is the next
+ * process to restart.
+ */
 async function upgrade(site: Site): Promise<void> {
   const lastProxy = defined(pidOf(site, `p${site.network.nodes.length}`), 'the pid of a proxy')
   const done = site.skedia('upgrade')
@@ -119,7 +128,10 @@ async function removeMachine(site: Site, node: string): Promise<void> {
   })
 }
 
-/** Meanwhile a pod elsewhere leaves its Services and goes on answering, like a database's former primary. */
+/**
+ * Powers off a machine. Meanwhile a pod on another machine leaves its Services but keeps answering, like a
+ * database's former primary.
+ */
 async function loseMachine(site: Site, node: string): Promise<void> {
   const former = site.oracle.running('server').find((pod) => pod.node !== node)
   await site.except('machine stops', node, async () => {

@@ -4,13 +4,18 @@
  */
 import type { Probe, Received, Sample, Started } from './records.ts'
 
-/** For a change of an EndpointSlice to reach the traffic, and for the host to notice a silent node. */
+/**
+ * The time allowed for a change of an EndpointSlice to affect the traffic, and for the host to notice a
+ * silent node.
+ */
 export const propagationMs = 5_000
-/** For the EndpointSlices to drop a pod that has died, even with its machine. */
+/** The time allowed for the EndpointSlices to drop a pod that has died, even if its machine died too. */
 const lostPodMs = 60_000
-/** For conntrack to forget a connection whose packets get no answer. */
+/** The time that conntrack takes to forget a connection whose packets get no answer. */
 const lostConnectionMs = 300_000
-/** For the client's kernel to stop retransmitting on a closed socket: `tcp_orphan_retries` in tcp(7). */
+/**
+ * The time that the client's kernel keeps retransmitting on a closed socket: `tcp_orphan_retries` in tcp(7).
+ */
 const orphanMs = 103_000
 
 /** `untilMs` is infinite while it lasts. */
@@ -70,7 +75,10 @@ export function connectionKey({ pods }: History, probe: Probe, sample: Sample): 
   return `${source} ${sample.port} ${probe.protocol} ${probe.host} ${probe.port}`
 }
 
-/** Conntrack takes a connection for a failed one with the same ports, and translates it in the same way. */
+/**
+ * Whether a connection has the same ports as one that failed recently. Conntrack then mistakes it for the old
+ * connection, and translates it in the same way.
+ */
 function repeatsLostConnection(history: History, probe: Probe, sample: Sample): boolean {
   const isTranslated = ['cluster IP', 'NodePort', 'hostPort', 'load balancer'].includes(probe.way)
   const failedMs = history.failures.get(connectionKey(history, probe, sample)) ?? Number.NEGATIVE_INFINITY
@@ -130,7 +138,7 @@ class View {
   readonly #history: History
   readonly #probe: Probe
   readonly #sample: Sample
-  /** Whoever handled the request knew at least what had happened until then. */
+  /** Every component that handled the request must have known of all changes up to this time. */
   readonly #knownMs: number
 
   constructor(history: History, probe: Probe, sample: Sample) {
@@ -186,7 +194,8 @@ class View {
     const isReplaced = this.#inScope().some(
       ({ name, atMs }) => name === pod.name && atMs > pod.atMs && atMs < this.#knownMs - propagationMs,
     )
-    // Its `endedMs` is the start of the command, but the host's limit runs from the loss of the machine.
+    // The pod's `endedMs` is the start of the power-off command, but the time limit for the host runs from
+    // the actual loss of the machine.
     const isUnnoticed =
       this.#probe.way === 'published port' &&
       this.#history.exceptions.some(
@@ -201,7 +210,9 @@ class View {
     )
   }
 
-  /** A published hostPort leads to a pod's successor before the pod exits. */
+  /**
+   * Whether the pod's published hostPort already leads to its successor, which happens before the pod exits.
+   */
   #hasPassedOnItsPort(pod: PodRun): boolean {
     const isSuccessor = ({ atMs }: PodRun) => atMs > pod.atMs && atMs + propagationMs < pod.endedMs
     return pod.app === 'ingress' && this.#inScope().some(isSuccessor)

@@ -93,7 +93,10 @@ export class Oracle {
       ])
   }
 
-  /** The probes that have not had their normal result since `sinceMs`. No client can thus stop unnoticed. */
+  /**
+   * Returns the probes that have not had their normal result since `sinceMs`. This also detects a client that
+   * has stopped sending.
+   */
   unsettled(sinceMs: number, hasPolicies = true): readonly string[] {
     const pods = this.running()
     return this.#current

@@ -131,7 +131,8 @@ export class Site {
     this.oracle.history.exceptions.push(exception)
     await action()
     const { limitMs } = exceptions[kind]
-    // This part of a limit is work, such as the start of a process, which takes longer without a free CPU.
+    // This part of the limit allows for work, such as starting a process, so it is stretched on a machine
+    // that is short of CPU.
     const workMs = Math.min(limitMs, propagationMs)
     exception.untilMs = nowMs() + limitMs - workMs + stretchMs(workMs, this.platform.clock.slowdown())
   }

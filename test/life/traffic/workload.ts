@@ -126,7 +126,7 @@ export function visitorOf(visit: Record<'name' | 'app' | 'node' | 'word' | 'to',
 
 function templateOf(app: string, { shared, dns }: Surroundings): object {
   const fields = { NAME: 'metadata.name', NODE: 'spec.nodeName', ADDRESSES: 'status.podIPs' }
-  // A server outlasts the removal of its endpoint, as a preStop pause makes it do.
+  // A server keeps running until its endpoint has been removed, as it would with a preStop pause.
   const drainMs = propagationMs + (app === 'agent' ? 0 : 1_000)
   const values = { APP: app, DNS: dns, PORTS: Object.values(podPorts).join(), DRAIN_MS: `${drainMs}` }
   const container = {

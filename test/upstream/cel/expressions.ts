@@ -45,7 +45,10 @@ const clauses: readonly (readonly [clause: string, types: readonly CelType[]])[]
   ...['%', '%%', '%5d', '%.s', '%.1s', '%v'].map((one) => [one, [int]] as const),
 ]
 
-/** The authorizer needs an admission request. Kubernetes' rules have none of the others. */
+/**
+ * Whether generated expressions may call this overload. The authorizer needs an admission request, and
+ * Kubernetes' validation rules lack the other excluded functions.
+ */
 function isOffered({ name, isMember, parameters, result }: Overload): boolean {
   const signature = `${isMember ? '.' : ''}${name}(${parameters.map(typeName).join()}) ${typeName(result)}`
   return !/^math\.|^jsonpatch|^\.sign|^\.reverse\(string|^string\(type|authorization/.test(signature)
@@ -150,7 +153,8 @@ class ExpressionGenerator {
 
   #text(grammar: Grammar): string {
     const literal = JSON.stringify(awkwardText(this.#random, grammar))
-    // A constant that is invalid would be refused when the expression is compiled.
+    // Sometimes hide the literal in a concatenation, because an invalid constant would already be refused
+    // when the expression is compiled.
     return grammar !== 'text' && this.#chance(0.4) ? `(${literal} + '')` : literal
   }
 

@@ -151,7 +151,8 @@ class UpstreamProbe {
   #runningSchema(): Schema {
     const { schema, value } = this.#subject
     const rules = this.#expressions.map(revealingRule)
-    // Without a type, these rules are not compiled. They are there to count as stored.
+    // The schema has no type, so these rules are not compiled. They are included only so that they count as
+    // stored rules.
     if (value === undefined)
       return rootSchema({ spec: withRules({ 'x-kubernetes-preserve-unknown-fields': true }, rules) })
     const properties: Readonly<Record<string, Schema>> = {

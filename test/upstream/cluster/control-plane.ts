@@ -25,7 +25,7 @@ export async function createSharedObjects(client: ApiClient): Promise<void> {
     client.resource(resourceOf(kind)).create(edited(sampleOf(resourceOf(kind), name, 'shared'), fields))
   for (const kind of customKinds)
     await client.resource(resourceOf('CustomResourceDefinition')).create(definitionOf(kind))
-  // Without any ready node, Kubernetes suspects itself and evicts nothing.
+  // If no node is ready, Kubernetes assumes that the control plane itself is cut off, and evicts nothing.
   await create('Node', 'shared', {})
   await create('ValidatingAdmissionPolicy', 'refusal', {
     'spec.matchConstraints.resourceRules': [

@@ -18,7 +18,10 @@ import type { Transcript } from './transcript.ts'
 /** Far from the new year, when the sample CronJob is due. */
 const startMs = Date.UTC(2026, 6)
 const timeoutMs = 3_600_000
-/** Scenarios per cluster. More would spend time on each other's nodes, and fewer on startup. */
+/**
+ * Scenarios per cluster. With more, scenarios would spend time on each other's nodes. With fewer, more time
+ * would go to startup.
+ */
 const batchSize = 50
 
 export async function playOnSkedia(scenarios: readonly Scenario[], seed = 1n): Promise<Transcript[]> {

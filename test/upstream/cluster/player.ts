@@ -11,7 +11,10 @@ import type { Scenario } from './scenario.ts'
 import { Scope, scopeNameOf, type Stored } from './scope.ts'
 import type { Transcript } from './transcript.ts'
 
-/** Scenarios mostly wait, so the rate at which they start decides the load. It falls when ticks slow down. */
+/**
+ * Scenarios mostly wait, so the rate at which they start determines the load. That rate falls when ticks slow
+ * down.
+ */
 const startsPerTick = 2
 /** A controller writes its Events one at a time. If one arrives this late, more are waiting behind it. */
 const eventDelayMsMax = 2500

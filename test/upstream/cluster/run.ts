@@ -52,7 +52,7 @@ export class Run {
     const snapshots: Snapshot[] = []
     for (const [index, line] of steps.entries()) {
       const failure = await this.#attempt(line)
-      // The state before a `wait` is one that a timer is about to change.
+      // Take no snapshot before a `wait` step, because a timer is about to change the state.
       const isPrinted = !steps[index + 1]?.startsWith('wait')
       if (isPrinted) await this.#settle()
       const snapshot = new Map(isPrinted ? changes(start, this.#scope.snapshot()) : snapshots.at(-1))

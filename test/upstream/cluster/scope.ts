@@ -18,7 +18,10 @@ type Field = readonly [path: string, value: string]
 const omittedFields =
   /^(apiVersion|kind|metadata\.(name|namespace|uid|resourceVersion|creationTimestamp|managedFields)|status\.(message|containerStatuses|podIPs?)|(data\.spec|spec\.jobTemplate|spec\.template\.spec))$/
 const expandedFields = /^(metadata(\.labels|\.annotations)?|spec(\.template)?|status(\.used)?|data)$/
-/** The first is dropped whenever a write is repeated. The second depends on the nodes of other scenarios. */
+/**
+ * Annotations that vary between runs. `last-change-trigger-time` is dropped whenever a write is repeated, and
+ * `ttl` depends on the nodes of other scenarios.
+ */
 const unsteadyAnnotations = /kubernetes\.io\/(last-change-trigger-time|ttl)$/
 /** Their generation counts how often a controller happened to write. */
 const rewrittenKinds = new Set(['ReplicaSet', 'EndpointSlice'])

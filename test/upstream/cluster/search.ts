@@ -8,7 +8,7 @@ import { formatScenario, type Scenario } from './scenario.ts'
 import { type Difference, mergeRuns, type Transcript } from './transcript.ts'
 
 export interface Finding extends Scenario {
-  /** Those after the last step, which is the first one that has any. */
+  /** The differences after the scenario's last step, which is the first step that has any. */
   readonly differences: readonly Difference[]
 }
 

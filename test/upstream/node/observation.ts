@@ -16,7 +16,10 @@ export function containersOf({ status = {} }: Pod): readonly ContainerStatus[] {
   )
 }
 
-/** Any other condition is a pattern for one of the `key=value` fields. */
+/**
+ * Whether a scenario's condition holds. A condition that is not one of the keywords is a pattern for one of
+ * the `key=value` fields.
+ */
 export function holds(condition: string, observation: Observation): boolean {
   const { pod } = observation
   const all = containersOf(pod)

@@ -25,7 +25,7 @@ const timeoutMs = 150_000
 const pollMs = 250
 /** Events and statuses can follow a condition, so a recording waits until none has come for this long. */
 const quietMs = 5000
-/** A replay knows what to wait for, so only one that differs takes this long. */
+/** A replay waits for the recorded result, so only a replay that differs takes this long. */
 const lateMs = 45_000
 
 export class Run {
@@ -69,7 +69,10 @@ export class Run {
     if (isStuck) await this.#send('DELETE', 'pods/p')
   }
 
-  /** A replay goes on as soon as it agrees, so its last step also gets the Events that have come since. */
+  /**
+   * A replay continues as soon as it matches the recording, so the Events that have arrived since are added
+   * to its last step.
+   */
   transcript(): Transcript {
     const { title, steps } = this.#scenario
     const last = 'snapshots' in this.#scenario ? this.#machine.observe(this.#namespace) : undefined

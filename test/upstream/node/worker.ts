@@ -108,7 +108,8 @@ async function startKubelet(): Promise<void> {
     mkdirSync(`/sys/fs/cgroup/${controller}${cgroupRoot}`, { recursive: true })
   const node = new UpstreamNode(`${dirname(upstream)}/kubelet`, `${keys}/kubeconfig`)
   parts.push(node)
-  // Kubernetes reports a failure only in the sync after it, and its rate limits would fail pulls.
+  // Kubernetes' kubelet reports a failure only in the next sync, so sync often. Its default rate limits would
+  // make pulls fail.
   const pace = { syncFrequency: '3s', registryPullQPS: 0, serializeImagePulls: false, eventRecordQPS: 1000 }
   await node.start({
     flags: kubeletFlags,

@@ -35,7 +35,8 @@ export async function* findDifferences(
   onDeliberate: (name: string) => void = () => {},
 ): AsyncGenerator<Difference> {
   await using upstream = await startUpstream(version)
-  // A change that has no feature gate shows in every release that a kube-apiserver emulates.
+  // Use the minor version of the real binary. A change without a feature gate applies in every release that a
+  // kube-apiserver emulates.
   const minor = Number(fieldOf((await upstream.send('GET', '/version')).body, 'minor'))
   await using skedia = await startSkedia({ ...featuresOf(version), minor })
   await copyDefaultClass(skedia, upstream)

@@ -17,7 +17,7 @@ export interface Exchange {
   readonly port: number
   readonly protocol: string
   readonly count: number
-  /** `keep` opens new flows, which a later `open` uses again. */
+  /** `keep` opens new flows and leaves them open. A later exchange with `open` reuses those flows. */
   readonly flow: 'new' | 'keep' | 'open'
   readonly timeoutMs: number
   /** By default a datagram is repeated on the same socket, as TCP repeats a segment. */

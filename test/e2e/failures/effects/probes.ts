@@ -190,8 +190,9 @@ function nextTime(stream: IncomingMessage): Promise<string> {
 }
 
 /**
- * Of 100 flows, a half means 25 to 75, which is five standard deviations. If each retransmission chose an
- * endpoint afresh, at most an eighth would fail.
+ * Summarizes the results of 100 flows. Between 25 and 75 failures count as "half", which is a margin of five
+ * standard deviations. If each retransmission chose a new endpoint, at most an eighth of the flows would
+ * fail.
  */
 function summaryOf(results: readonly string[]): string {
   const failed = results.filter((result) => result !== 'ok')

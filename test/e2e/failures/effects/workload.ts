@@ -50,7 +50,10 @@ export function workloadOf(shared: string, nodePath: string, certificate: string
   ]
 }
 
-/** The table describes the time before the cluster reacts, so the endpoints must stay listed. */
+/**
+ * The table describes the time before the cluster reacts to a fault, so the Service must keep endpoints that
+ * are not ready.
+ */
 function serviceOf(name: string, spec: object): object {
   const defaults = { selector: { name: 'target' }, publishNotReadyAddresses: true }
   return { apiVersion: 'v1', kind: 'Service', metadata: { name }, spec: { ...defaults, ...spec } }
