@@ -48,7 +48,10 @@ async function restart(cluster: ClusterFixture, ...members: readonly FixtureMemb
   for (const at of members) await cluster.restart(at)
 }
 
-/** Ends with `reverted` put back, and only `intact` running. */
+/**
+ * Runs the first part of a fork. Afterwards `reverted` has been restored from its older copy, and only
+ * `intact` is running.
+ */
 async function revert(seed: number, { oldElections, oldWrites }: Omit<Shape, 'newWrites'>) {
   const raftTuning = { snapshotEntries: 20, catchUpEntries: 5 }
   const cluster = new ClusterFixture({ seed: BigInt(seed), config: { raftTuning } })

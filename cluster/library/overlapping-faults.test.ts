@@ -56,7 +56,10 @@ t.test('an isolate without a direction cuts both directions', async (t) => {
   t.not(await cluster.leader(), target)
 })
 
-/** Compares the processes after each beginning and end with the faults that the result reports. */
+/**
+ * After each fault begins or ends, compares the state of the processes with the faults that the result
+ * reports as active.
+ */
 async function checkOverlaps(cluster: Cluster, schedule: Schedule): Promise<void> {
   const look = async () => ({ atMs: cluster.nowMs(), processes: await cluster.status() })
   const looks: ReturnType<typeof look>[] = []

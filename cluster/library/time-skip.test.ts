@@ -83,7 +83,7 @@ t.test(
     t.ok(isNear(goneAt.get('probed Started'), 3780), `the Event expired at ${goneAt.get('probed Started')} s`)
     const limited = (await podOf(cluster, 'limited')).status?.containerStatuses?.[0]?.state?.terminated
     t.ok(isNear(secondsAt(limited?.finishedAt), 10_000), `the pod ended at ${limited?.finishedAt}`)
-    // At 0, 10, 30, 70, 150 and 310 s, and then every 300 s.
+    // The container restarts at 0, 10, 30, 70, 150 and 310 s, and then every 300 s.
     t.equal((await podOf(cluster, 'crashing')).status?.containerStatuses?.[0]?.restartCount, 53)
     t.match((await podOf(cluster, 'probed')).status?.containerStatuses, [{ ready: true, restartCount: 0 }])
     t.same(await livenessOf(cluster), before)

@@ -282,7 +282,7 @@ void t.test(
 
 void t.test('a routine compaction does not delay the replacement of a frozen leader', async (t) => {
   const { cluster, leader, follower } = await started({}, 41n)
-  // What an apiserver compacts after five minutes of 80 writes a second.
+  // Write as many revisions as an apiserver compacts after five minutes of 80 writes a second.
   const success = Array.from({ length: 100 }, (_, key) => putOf(`${key}`, '').success).flat()
   for (let count = 0; count < 240; count += 1)
     await invoke(cluster, (respond) => leader.kv.txn({ compare: [], success, failure: [] }, respond))

@@ -13,7 +13,7 @@ t.test('500 fresh images unpack as under containerd', { timeout: 3_600_000 }, as
     const differences = await unpackers.differences(one, await unpackers.treeOfContainerd(one))
     if (differences.length > 0) throw new Error(differences.join('\n'))
   })
-  // Two of the deliberate differences meet in this image.
+  // This image combines two of the deliberate differences from containerd.
   const opaque = { type: 'file', name: 'a/.wh..wh..opq' } as const
   const both: Layers = [[{ type: 'file', name: 'a' }], [{ type: 'directory', name: 'a/a/a' }, opaque]]
   await t.resolves(fc.assert(agrees, { numRuns: 501, examples: [[both]], includeErrorInReport: true }))

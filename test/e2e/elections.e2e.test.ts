@@ -57,7 +57,7 @@ async function printed(pattern: RegExp, from = 0): Promise<readonly string[]> {
 
 const [link = '', origin, token] = await printed(/(http:\S+)\/#token=(\S+)/)
 
-/** These routes start no observer. */
+/** Calls a route of the supervisor. The routes used here do not start the dashboard's observer. */
 async function call<T>(route: string, body?: object): Promise<T> {
   const headers = { authorization: `Bearer ${token}` }
   const response = await fetch(`${origin}/${route}`, {
@@ -86,7 +86,7 @@ void t.test(
   'the terminal reports the three elections after a machine has lost power',
   { timeout },
   async (t) => {
-    // Both Leases move to the leader's machine when it has the only candidates.
+    // Pause all other candidates, so that both Leases move to the machine of the store's leader.
     const rivals = ['s1', 's2', 's3', 'c1', 'c2', 'c3'].filter((name) => name[1] !== victim)
     await Promise.all(rivals.map((target) => call('command', { action: 'pause', target })))
     for (const letter of 'sc')

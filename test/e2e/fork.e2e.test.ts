@@ -47,7 +47,7 @@ async function fork(round: string): Promise<void> {
   renameSync(copy, directory)
   await Promise.all(['m2', 'm3'].map((name) => cluster.mustSkedia('start', name)))
   await create(`${round}-new`)
-  // It fails, unless m1 is seen to be ready before the leader reaches it.
+  // The exit code is ignored. The command fails unless m1 is seen to be ready before the leader contacts it.
   await cluster.skedia('start', 'm1')
 }
 

@@ -44,7 +44,7 @@ void t.test(
     await write('before')
     for (const name of ['m2', 'm3']) await cluster.mustSkedia('kill', name, '--no-measure')
     t.notMatch((await cluster.skedia('status')).stdout, 'recover', 'the stopped members have data')
-    // The survivor's copy has been forced to lead alone by then.
+    // By the fourth write of the journal, the survivor's copy has been forced to lead alone.
     t.ok(await killer.during(4, () => cluster.skedia('recover', '--yes')))
     await site.settle()
     await cluster.mustSkedia('kill', 'm1', '--no-measure')

@@ -113,7 +113,7 @@ interrupted(
   () => first.skedia('recover', '--yes'),
   async () => {
     await second.mustSkedia('kill', 'm2', '--no-measure')
-    // This write needs m1, which therefore has all earlier ones.
+    // This write needs m1 for its quorum, so afterwards m1 has all earlier writes too.
     await awaitWrite()
     await third.mustSkedia('kill', 'm3', '--no-measure')
     for (const [at, machine] of [second, third].entries())

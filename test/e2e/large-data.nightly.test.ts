@@ -49,7 +49,10 @@ async function terms(): Promise<string> {
   return `term ${(await store.status()).map(({ status }) => status?.term)}, ${leases.match(/"leaseTransitions":\d+/g)}`
 }
 
-/** Under writes, because an idle leader may stay silent for longer. `request` returns a remark. */
+/**
+ * Declares a test that `request` causes no election. It runs under writes, because followers tolerate a
+ * longer silence from an idle leader. `request` returns a remark for the output.
+ */
 function disturbsNobody(name: string, request: () => Promise<string>): void {
   void t.test(name, options, async (t) => {
     const before = await terms()

@@ -27,7 +27,8 @@ t.test('each Node has the role control-plane, and no taint for it', { timeout },
 })
 
 t.test('the first leaders share a machine', { timeout }, async (t) => {
-  // A busy host can have had further elections by now.
+  // Read the first leaders from the election records, because a busy host may have had further elections by
+  // now.
   const firstOf = (prefix: string) =>
     [1, 2, 3].find((number) => {
       const path = `${clusterPaths(cluster.dir).elections}/${prefix}${number}.jsonl`

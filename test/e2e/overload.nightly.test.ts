@@ -74,7 +74,8 @@ t.test('a flood and the loss of an apiserver stop neither heartbeats nor work', 
   t.ok(overloaded > 0.6 * peak, `${overloaded} creates per second under overload, ${peak} at the peak`)
 
   await cluster.mustSkedia('kill', 'a1', '--no-measure')
-  // Longer than the grace period of nodes. The peak was that of two apiservers.
+  // Measure for longer than the grace period of nodes. `peak` was measured with two apiservers, so it is
+  // halved below.
   const alone = await rateOver(55_000)
   t.ok(alone > 0.6 * (peak / 2), `${alone} creates per second on the remaining apiserver`)
   t.ok(flood.rejected > 0, 'the excess gets 429 with Retry-After')

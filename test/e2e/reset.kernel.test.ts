@@ -91,7 +91,8 @@ void t.test('a reset that is killed is undone or finished', options, async (t) =
 })
 
 void t.test('a backup refuses volumes that keep changing', { ...options, ...nightly }, async (t) => {
-  // Two copies of a small volume can both fall into one moment in which the writer has no CPU.
+  // Make the volume large. Both copies of a small volume could be made during one moment in which the writer
+  // has no CPU.
   await inPod('dd if=/dev/zero of=/data/filler bs=1M count=64')
   await inPod('(while :; do echo x >> /data/log; done) >/dev/null 2>&1 & until [ -s /data/log ]; do :; done')
   t.match(await cluster.skedia('backup', `${backup}.2`, '--volumes'), { stderr: /a pod keeps writing/ })

@@ -65,7 +65,8 @@ void t.test('a cluster of 0.1.0 is rotated', { timeout: testTimeoutMs }, async (
   mkdirSync(cluster.dir, { recursive: true })
   execFileSync('tar', ['-xzf', 'test/e2e/upgrade/cluster-0.1.0.tar.gz', '-C', cluster.dir])
   t.match(await run('up', '--detach'), { code: 0 })
-  // Its dead webhook would keep the new CA out of a ConfigMap.
+  // The old cluster has a webhook without a server, which would keep the new CA from being written to a
+  // ConfigMap.
   t.match(await cluster.run('kubectl', ['delete', 'validatingwebhookconfigurations', '--all']), { code: 0 })
   t.match(await run('rotate'), { code: 0 })
   t.match(await cluster.run('kubectl', ['get', 'widgets']), { code: 0 })

@@ -74,8 +74,8 @@ void t.test(
       'the search works',
     )
 
-    // A process that hangs holds up a rotation of another key, which the second command then finds
-    // unfinished. After `skedia pause`, the rotation would refuse to begin.
+    // A frozen process holds up the rotation of another key, which the second command then finds unfinished.
+    // SIGSTOP is sent directly, because after `skedia pause` the rotation would refuse to begin.
     const scheduler = defined(cluster.pids().get('s1'), 'the pid of s1')
     process.kill(scheduler, 'SIGSTOP')
     t.match(await cluster.skedia('rotate', 'peer-ca', '--timeout=1'), { stderr: /has not finished/ })

@@ -250,7 +250,7 @@ void t.test(
     await small.start(1)
     t.ok(await serves(user))
     await user.txn(putOf('kept', bytes('safe')))
-    // Almost all free space.
+    // Fill almost all of the free space.
     const free = Number(
       spawnSync('df', ['--output=avail', '-B1', mountPoint], { encoding: 'utf8' }).stdout.split('\n')[1],
     )

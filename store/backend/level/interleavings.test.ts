@@ -20,7 +20,7 @@ t.setTimeout(600_000)
 
 const keys = [[1], [1, 0], [2], [0x7f], [0x80, 1], [0xfe]].map((bytes) => Uint8Array.from(bytes))
 const key = fc.constantFrom(...keys)
-/** Two of the largest make a batch that is submitted at once. */
+/** Two of the largest values make a batch so large that it is submitted to LevelDB at once. */
 const value = fc.tuple(fc.constantFrom(1, 1, 1, 20, 300_000), fc.nat(255))
 const write = fc.record({ key, value: fc.option(value, { nil: undefined, freq: 3 }) })
 const range = fc.record({ start: key, end: fc.oneof(key, fc.constant(Uint8Array.of(0xff))) })
@@ -36,7 +36,10 @@ const operation = fc.oneof(
 type Operation = typeof operation extends fc.Arbitrary<infer T> ? T : never
 
 const realClock = createNodeClock()
-/** Shortens the time for which batches are gathered, so that a short run sees it both end and not end. */
+/**
+ * Shortens the time for which batches are gathered, so that in a short run some of those waits end and others
+ * do not.
+ */
 const clock: Clock = {
   ...realClock,
   setTimer: (delayMs, callback) => realClock.setTimer(delayMs / 25, callback),

@@ -78,7 +78,7 @@ t.test('in a power cut NATS loses writes, and neither etcd nor another node does
 })
 
 t.test('a disk stays full through other faults, until it is healed', { timeout }, async (t) => {
-  // This schedule outlasts the file, and rejects when the cluster closes.
+  // This schedule lasts longer than the test file, and its promise rejects when the cluster closes.
   cluster.faults
     .run([{ kind: 'full-disk', target: 'pvc/b', atMs: 0, durationMs: 3 * timeout }])
     .catch(() => {})
@@ -120,7 +120,8 @@ t.test('a fault of a claim spares the retained volume of an earlier one', { time
 
 t.test('a node boots again after a power cut that fails halfway', { timeout }, async (t) => {
   const [, before] = await nodeInfos()
-  // The guard refuses the retained disk, which no kubelet mounts again.
+  // Mount a tmpfs over the retained disk, which no kubelet mounts again, so that the power cut's guard
+  // refuses that mount point.
   const retained = readdirSync(disksOf('n2')).find(
     (name) => readFileSync(`${disksOf('n2')}/${name}/data/log`, 'utf8') === '00001000',
   )

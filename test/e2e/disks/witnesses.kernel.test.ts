@@ -168,7 +168,7 @@ t.test('a container that waits for its restart does not start in a paused pod', 
     async () => (await statusOf())?.state?.waiting?.reason === 'CrashLoopBackOff',
   )
   const before = (await statusOf())?.restartCount
-  // The kubelet's back-off ends after 10 s.
+  // The pause lasts longer than the kubelet's back-off of 10 s.
   const paused = cluster.faults.run([{ kind: 'pause', target: 'pod/crashing', atMs: 0, durationMs: 13_000 }])
   await cluster.sleep(12_000)
   t.equal((await statusOf())?.restartCount, before)

@@ -15,12 +15,15 @@ for (const program of ['cc', 'prlimit'])
 
 /** Only the simulation can make a sync fail. */
 const failures = singleFailures.filter((failure) => failure.every(({ kind }) => kind !== 'disk-error'))
-/** These outlast every Lease and the grace period of a node. */
+/** These failures are held for longer than every Lease duration and the grace period of a node. */
 const longFailures: readonly Failure[] = [
   [{ kind: 'hung-disk', target: 'follower' }],
   [{ kind: 'pause', target: 'a1' }],
 ]
-/** Less than a Lease. `npm run bench -- failures` measures the actual gaps. */
+/**
+ * The longest gap allowed, which is less than a Lease duration. `npm run bench -- failures` measures the
+ * actual gaps.
+ */
 const boundMs = 10_000
 
 const cluster = new E2eCluster('matrix', 15_800)

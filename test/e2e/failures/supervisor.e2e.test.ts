@@ -64,7 +64,10 @@ void t.test('a watchdog and down end a paused process that is not in the record'
   await cluster.up()
   const { files } = cluster.platform
   const record = `${cluster.dir}/run/processes.json`
-  /** Leaves the record as a restart on a full disk does. */
+  /**
+   * Pauses a process and removes its pid from `processes.json`, as happens when the process restarts while
+   * the disk is full.
+   */
   const pauseAndForget = (name: string): number => {
     const pid = cluster.pids().get(name) ?? 0
     signal(name, 'SIGSTOP')

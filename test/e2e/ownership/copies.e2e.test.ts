@@ -77,7 +77,7 @@ void t.test('a link and a renamed directory are the cluster itself', options, as
   const moved = `${workspace.root}/moved`
   renameSync(original, moved)
   await checkCopies(t, workspace, { dir: moved, pids })
-  // Only their labels identify the processes now.
+  // Empty the record, so that only their labels identify the processes.
   writeFileSync(`${moved}/run/processes.json`, '[]')
   await workspace.mustSkedia(moved, 'down', '--purge')
   t.same(new Set(pids.map(stateOf)), new Set(['gone']))

@@ -7,7 +7,9 @@ import { sampleScenario } from './scenario.ts'
 const machine = await enterUserMachine(t)
 const seed = Number(process.env['SKEDIA_SEED'] ?? Date.now() % 1_000_000)
 const scenario = sampleScenario(seed, 50, false)
-/** Each comes while the host still avoids the machine before it, which generated events seldom do. */
+/**
+ * Each machine is lost while the host still avoids the previous one, which generated events seldom achieve.
+ */
 const losses = [
   { kind: 'drain', node: 'n1' } as const,
   ...['n1', 'n2', 'n3'].map((node) => ({ kind: 'lose-machine', node }) as const),
