@@ -88,21 +88,32 @@ const mistakes: Readonly<Record<string, readonly [(store: SimulatedStore) => Par
 async function install(installation: Installation) {
   const cluster = await startCluster({ isolation: 'sim', members: 1, apiservers: 1, nodes: 3, timeoutMs })
   const namespace = 'shop'
-  const manifests = manifestsOf(installation, 'shop')
   const store = new SimulatedStore(cluster, namespace, installation)
-  await cluster.apply(...trusted<[]>(installation.source === 'selector' ? manifests : []))
-  const app = await deploy(cluster, {
-    selector: 'app=db',
-    namespace,
-    ...(installation.source === 'manifests' && { manifests: trusted<[]>(manifests) }),
-    ...(installation.needsSetup && { setup: (replicas: readonly Replica[]) => store.setUp(replicas) }),
-  })
+  async function deployStore() {
+    const manifests = trusted<[]>(manifestsOf(installation, namespace, store.setting))
+    if (installation.source === 'selector') await cluster.apply(...manifests)
+    return deploy(cluster, {
+      selector: 'app=db',
+      namespace,
+      ...(installation.source === 'manifests' && { manifests }),
+      ...(installation.needsSetup && { setup: (replicas: readonly Replica[]) => store.setUp(replicas) }),
+    })
+  }
+  let app = await deployStore()
   const client: Client = {
     write: (replica, value) => store.write(replica, value),
     read: (replica) => store.read(replica),
   }
-  // As in a property, these are taken once.
-  const { targets } = app
+  // As in a property, these are taken once for each `deploy`.
+  const targets = { ...app.targets }
+
+  /** A pod that kept the former setting would lack every later defect, so its test would hold. */
+  async function changeSetting(): Promise<void> {
+    await store.switchTo(undefined)
+    store.setting += '+'
+    app = await deployStore()
+    Object.assign(targets, app.targets)
+  }
 
   async function record(schedule: Schedule, hasModel: boolean): Promise<Run> {
     await app.reset()
@@ -171,7 +182,8 @@ async function install(installation: Installation) {
     const timed = { atMs: 1000, durationMs: 1000 }
     if (defect === 'no-sync') return targets.nodes.map((target) => ({ kind: 'power-off', target, ...timed }))
     // Only a writer gives up a peer. So a primary must lose all peers, or they pass on its values.
-    const hit = defect === 'stays-split' ? targets.pods.slice(installation.hasPrimary ? 1 : -1) : targets.pods
+    const peers = installation.hasPrimary ? targets.pods.toSpliced(store.primary, 1) : targets.pods.slice(-1)
+    const hit = defect === 'stays-split' ? peers : targets.pods
     return hit.map((target) => ({ kind: 'kill', target, ...timed }))
   }
 
@@ -192,7 +204,18 @@ async function install(installation: Installation) {
     ok(cluster.nowMs() - startMs < 7000, `${mistake} took ${cluster.nowMs() - startMs} ms`)
   }
 
-  return { cluster, app, store, client, targets, run, exposing, requireTrueTargets, requireNamed }
+  return {
+    cluster,
+    app,
+    store,
+    client,
+    targets,
+    run,
+    exposing,
+    changeSetting,
+    requireTrueTargets,
+    requireNamed,
+  }
 }
 
 function requireHeld(run: Run): void {
@@ -212,6 +235,7 @@ const plain = {
   replicaCount: 3,
   kind: 'StatefulSet',
   hasPrimary: false,
+  updatesOnDelete: false,
   needsSetup: false,
   source: 'manifests',
 } as const
@@ -226,6 +250,9 @@ t.test('each defect gets its own verdict, which follows from the saved run alone
     'stale-reads': 'lost-writes',
     'never-recovers': 'recovery',
     'data-outside-claim': 'lost-writes',
+    'corrupts-old-value': 'lost-writes',
+    'invents-value': 'unexpected-values',
+    'ignores-failed-write': 'lost-writes',
   }
   for (const defect of defects) {
     const tested = await run('test', exposing(defect), defect)
@@ -244,6 +271,27 @@ t.test('replicas that their primary has given up diverge', { timeout }, async (t
   const tested = await run('test', exposing('stays-split'), 'stays-split')
   t.equal(tested.verdict.violations[0]?.checker, 'divergence', describeRun(tested))
 })
+
+t.test(
+  'a store that keeps its data is judged by its old values, at its new setting',
+  { timeout },
+  async (t) => {
+    const { cluster, run, exposing, changeSetting } = await install({
+      ...plain,
+      source: 'selector',
+      hasPrimary: true,
+      updatesOnDelete: true,
+    })
+    t.teardown(() => cluster.close())
+    requireHeld(await run('test', exposing('corrupts-old-value')))
+    await changeSetting()
+    const { verdict } = await run('test', exposing('corrupts-old-value'), 'corrupts-old-value')
+    t.match(verdict.violations, [
+      { message: /^1 of \d+ values stored before this run/ },
+      { checker: 'unexpected-values' },
+    ])
+  },
+)
 
 t.test('each mistake of a client is named before any fault', { timeout }, async (t) => {
   const { cluster, app, client, store, exposing, requireNamed } = await install({
@@ -300,6 +348,7 @@ const installations: fc.Arbitrary<Installation> = fc
     kind: fc.constantFrom('StatefulSet', 'StatefulSet', 'Deployment'),
     source: fc.constantFrom('manifests', 'selector'),
     hasPrimary: fc.boolean(),
+    updatesOnDelete: fc.boolean(),
     needsSetup: fc.boolean(),
   })
   .map((one) => (one.kind === 'Deployment' ? { ...one, replicaCount: 1 } : one))
@@ -312,6 +361,7 @@ const steps = fc.record({
     fc.constantFrom(...Object.keys(mistakes)).map((mistake) => ({ mistake })),
   ),
   scheduleSeed: fc.nat(),
+  changesSetting: fc.constantFrom(false, false, true),
 })
 
 t.test(
@@ -320,10 +370,11 @@ t.test(
   async () => {
     const sequences = fc.array(steps, { minLength: 3, maxLength: 5 })
     const property = fc.asyncProperty(installations, sequences, async (installation, sequence) => {
-      const { cluster, targets, run, exposing, requireTrueTargets, requireNamed } =
+      const { cluster, targets, run, exposing, changeSetting, requireTrueTargets, requireNamed } =
         await install(installation)
       try {
-        for (const { driver, flaw, scheduleSeed: seed } of sequence) {
+        for (const { driver, flaw, scheduleSeed: seed, changesSetting } of sequence) {
+          if (changesSetting) await changeSetting()
           if (typeof flaw === 'object') await requireNamed(flaw.mistake)
           else if (flaw === undefined) {
             const schedules = fc.oneof(
@@ -342,10 +393,10 @@ t.test(
               ),
             )
           } else {
-            // Only `test` reads every replica, and one replica cannot be split.
-            const isSplit = flaw === 'stays-split'
-            if (isSplit && installation.replicaCount === 1) continue
-            const defective = await run(isSplit ? 'test' : driver, exposing(flaw), flaw)
+            if (flaw === 'stays-split' && installation.replicaCount === 1) continue
+            // Only `test` reads every replica, and does so before the faults too.
+            const needsTest = ['stays-split', 'corrupts-old-value', 'invents-value'].includes(flaw)
+            const defective = await run(needsTest ? 'test' : driver, exposing(flaw), flaw)
             notStrictEqual(defective.verdict.result, 'held', describeRun(defective))
           }
           await requireTrueTargets()

@@ -10,6 +10,9 @@ export const defects = [
   'stale-reads',
   'never-recovers',
   'data-outside-claim',
+  'corrupts-old-value',
+  'invents-value',
+  'ignores-failed-write',
 ] as const
 
 export type Defect = (typeof defects)[number]
@@ -19,6 +22,7 @@ export interface StoreHost {
   readonly replicaCount: number
   defect(): Defect | undefined
   load(place: 'claim' | 'elsewhere'): readonly string[]
+  /** @throws Error if the disk refuses the write */
   append(place: 'claim' | 'elsewhere', values: readonly string[], isSynced: boolean): void
   /** Calls `merge` of another replica. Rejects soon if that replica cannot be reached. */
   send(peer: number, values: readonly string[]): Promise<readonly string[]>
@@ -41,6 +45,13 @@ export class StoreReplica {
     this.#defectAtStart = host.defect()
     this.#loaded = host.load(this.#place)
     this.#values = new Set(this.#loaded)
+    const [oldest] = this.#loaded
+    if (oldest === undefined) return
+    if (this.#defectAtStart === 'invents-value') this.#values.add(`invented-${this.#loaded.length}`)
+    if (this.#defectAtStart === 'corrupts-old-value') {
+      this.#values.delete(oldest)
+      this.#values.add(`${oldest}0`)
+    }
   }
 
   async write(value: string): Promise<void> {
@@ -83,7 +94,12 @@ export class StoreReplica {
   #store(values: readonly string[]): void {
     const added = values.filter((value) => !this.#values.has(value))
     const defect = this.#host.defect()
-    if (added.length > 0) this.#host.append(this.#place, added, defect !== 'no-sync')
+    try {
+      if (added.length > 0) this.#host.append(this.#place, added, defect !== 'no-sync')
+    } catch (error) {
+      if (defect === 'ignores-failed-write') return
+      throw error
+    }
     for (const value of added) this.#values.add(value)
   }
 

@@ -1,7 +1,8 @@
 /**
  * Runs the replicated store beside simulated pods, which have no processes or files. A replica runs while the
  * API shows a running container that no fault has killed, so the kubelet's back-off delays it as it would a
- * real one. A power-off stands for a power cut, and drops what was not synced.
+ * real one. A power-off stands for a power cut, and drops what was not synced. Simulated pods have no full
+ * disk either, so a disk refuses writes for a moment after each crash.
  */
 import { type Cluster, resources } from '../../../cli/exports/index.ts'
 import type { Replica } from '../../../cli/exports/testing.ts'
@@ -13,8 +14,10 @@ export interface StoreShape {
   readonly replicaCount: number
   /** A Deployment has one replica, and its manifests have that replica's claim. */
   readonly kind: 'StatefulSet' | 'Deployment'
-  /** Whether all replicas but the first refuse writes. */
+  /** Whether all replicas but one refuse writes. A fault that hits that primary passes its role on. */
   readonly hasPrimary: boolean
+  /** Whether a StatefulSet leaves its outdated pods running. */
+  readonly updatesOnDelete: boolean
   /** Whether a new disk refuses everything until `setUp`. */
   readonly needsSetup: boolean
 }
@@ -23,6 +26,8 @@ interface Disk {
   readonly synced: string[]
   unsynced: string[]
   isSetUp: boolean
+  hasCrashed: boolean
+  refusesUntilMs: number
 }
 
 interface Container {
@@ -30,6 +35,7 @@ interface Container {
   readonly pod: string
   readonly node: string
   readonly disk: Disk
+  readonly setting: string | undefined
   /** Undefined once a fault has killed the container. */
   process: StoreReplica | undefined
 }
@@ -39,18 +45,26 @@ const refreshMs = 200
 const deferralMs = 400
 /** A replica's start time. It exceeds the clients' interval, so that other replicas notice each restart. */
 const bootMs = 300
+const refusalMs = 600
 
-export function manifestsOf({ kind, replicaCount }: StoreShape, namespace: string): readonly object[] {
+export function manifestsOf(
+  { kind, replicaCount, updatesOnDelete }: StoreShape,
+  namespace: string,
+  setting: string,
+): readonly object[] {
   const metadata = { name: 'db', namespace }
   const labels = { app: 'db' }
   const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } }
-  const containers = [{ name: 'db', image: 'db', ports: [{ containerPort: 80 }] }]
+  const containers = [
+    { name: 'db', image: 'db', ports: [{ containerPort: 80 }], env: [{ name: 'SETTING', value: setting }] },
+  ]
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'db' } }]
   const spec = { replicas: replicaCount, selector: { matchLabels: labels } }
   const workload =
     kind === 'StatefulSet'
       ? {
           template: { metadata: { labels }, spec: { containers } },
+          updateStrategy: { type: updatesOnDelete ? 'OnDelete' : 'RollingUpdate' },
           volumeClaimTemplates: [{ metadata: { name: 'data' }, spec: claim }],
         }
       : { template: { metadata: { labels }, spec: { containers, volumes } } }
@@ -65,6 +79,10 @@ export function manifestsOf({ kind, replicaCount }: StoreShape, namespace: strin
 
 export class SimulatedStore {
   defect: Defect | undefined
+  /** Only the pods that have this setting have the defect. */
+  setting = 'first'
+  /** The index of the primary. */
+  primary = 0
   readonly #cluster: Cluster
   readonly #namespace: string
   readonly #shape: StoreShape
@@ -110,7 +128,7 @@ export class SimulatedStore {
   async write(replica: Replica, value: string): Promise<void> {
     const index = this.#indexOf(replica)
     await this.#request(index, (process) => {
-      if (this.#shape.hasPrimary && index > 0) throw new Error('not primary')
+      if (this.#shape.hasPrimary && index !== this.primary) throw new Error('not primary')
       return process.write(value)
     })
   }
@@ -149,10 +167,18 @@ export class SimulatedStore {
       return
     }
     this.#active.set(fault, injection)
+    const primary = this.#containers.get(this.primary)
+    if (
+      [`node/${primary?.node}`, `pod/${this.#namespace}/${primary?.pod}`].some((name) =>
+        targets.includes(name),
+      )
+    )
+      this.primary = (this.primary + 1) % this.#shape.replicaCount
     for (const container of this.#containers.values()) {
       const hasLostPower = fault.kind === 'power-off' && targets.includes(`node/${container.node}`)
       const isKilled = fault.kind === 'kill' && targets.includes(`pod/${this.#namespace}/${container.pod}`)
       if (hasLostPower) container.disk.unsynced = []
+      container.disk.hasCrashed ||= hasLostPower || isKilled
       if (hasLostPower || isKilled) {
         container.process = undefined
         this.#killedAtMs = this.#cluster.nowMs()
@@ -178,12 +204,21 @@ export class SimulatedStore {
       const uid = `${claims.items.find((claim) => claim.metadata.name === claimName)?.metadata.uid}`
       const key = `${metadata.uid} ${id} ${state?.running?.startedAt}`
       if (!state?.running || metadata.deletionTimestamp || this.#containers.get(index)?.id === key) continue
-      const disk = this.#disks.get(uid) ?? { synced: [], unsynced: [], isSetUp: false }
+      const disk = this.#disks.get(uid) ?? {
+        synced: [],
+        unsynced: [],
+        isSetUp: false,
+        hasCrashed: false,
+        refusesUntilMs: 0,
+      }
+      if (disk.hasCrashed) disk.refusesUntilMs = this.#cluster.nowMs() + refusalMs
+      disk.hasCrashed = false
       const container: Container = {
         id: key,
         pod: `${metadata.name}`,
         node: `${spec?.nodeName}`,
         disk,
+        setting: spec?.containers[0]?.env?.[0]?.value,
         process: undefined,
       }
       this.#disks.set(uid, disk)
@@ -199,9 +234,10 @@ export class SimulatedStore {
     const process: StoreReplica = new StoreReplica({
       index,
       replicaCount: this.#shape.replicaCount,
-      defect: () => this.defect,
+      defect: () => (container.setting === this.setting ? this.defect : undefined),
       load: (place) => (place === 'claim' ? [...disk.synced, ...disk.unsynced] : []),
       append: (place, values, isSynced) => {
+        if (this.#cluster.nowMs() < disk.refusesUntilMs) throw new Error('no space left on device')
         if (place === 'claim' && isAlive()) (isSynced ? disk.synced : disk.unsynced).push(...values)
       },
       send: async (peer, values) => {

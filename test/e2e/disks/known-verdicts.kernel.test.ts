@@ -3,8 +3,15 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
+import fc from 'fast-check'
 import t from 'tap'
-import { type ApplicationClient, deploy, describeRun, type Replica } from '../../../cli/exports/testing.ts'
+import {
+  type ApplicationClient,
+  deploy,
+  describeRun,
+  faults,
+  type Replica,
+} from '../../../cli/exports/testing.ts'
 import type { Defect } from '../../../harness/real/application/replicated-store.fixture.ts'
 import { nightly } from '../../../lib/platform/testing/skip.ts'
 import { testTimeoutMs as timeout } from '../cluster.ts'
@@ -101,6 +108,47 @@ t.test('data in an emptyDir does not hold under a power cut', { timeout }, async
     doubts: [/wrote nothing to the disks.*scratch/],
   })
 })
+
+t.test('only a store that ignores a failed write loses it to a full disk', { timeout }, async (t) => {
+  const fullDisks = app.targets.pods.map(
+    (target) => ({ kind: 'full-disk', target, atMs: 300, durationMs: 1500 }) as const,
+  )
+  defect = 'none'
+  const correct = await app.test(fullDisks, client)
+  t.equal(correct.verdict.result, 'held', describeRun(correct))
+  defect = 'ignores-failed-write'
+  const careless = await app.test(fullDisks, client)
+  t.equal(careless.verdict.violations[0]?.checker, 'lost-writes', describeRun(careless))
+})
+
+// A flipped bit may rightly give a violation, because the store has no checksums. Not every kernel can delay.
+for (const kind of [
+  'kill',
+  'power-off',
+  'power-cut',
+  'pause',
+  'isolate',
+  'partition',
+  'drop',
+  'full-disk',
+] as const)
+  t.test(
+    `the correct store holds under generated faults of the kind ${kind}`,
+    { ...nightly, timeout },
+    async (t) => {
+      defect = 'none'
+      const targets = [...app.targets.pods, ...app.targets.nodes].filter(
+        (one) => kind !== 'partition' || one.startsWith('pod/'),
+      )
+      for (const schedule of fc.sample(faults({ targets, kinds: [kind], timeMs: 4000 }), {
+        seed: 1,
+        numRuns: 2,
+      })) {
+        const run = await app.test(schedule, client)
+        t.equal(run.verdict.result, 'held', describeRun(run))
+      }
+    },
+  )
 
 t.test('a write that hides its timeouts is a mistake of the client', { ...nightly, timeout }, async (t) => {
   defect = 'none'

@@ -1,5 +1,5 @@
 /** The program of a pod that runs one replica of the store in `replicated-store.fixture.ts`. */
-import { closeSync, existsSync, fsyncSync, openSync, readFileSync, writeSync } from 'node:fs'
+import { closeSync, existsSync, fsyncSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { hostname } from 'node:os'
 import { text } from 'node:stream/consumers'
@@ -12,12 +12,18 @@ function linesOf(path: string): readonly string[] {
   return existsSync(path) ? (readFileSync(path, 'utf8').match(/[\w-]+(?=\n)/g) ?? []) : []
 }
 
-/** ext4 also saves the name of a new file with its fsync. */
+/**
+ * ext4 also saves the name of a new file with its fsync. The lines are padded, so that they soon fill a
+ * block.
+ */
 function append(path: string, lines: readonly string[], isSynced: boolean): void {
   const file = openSync(path, 'a')
-  writeSync(file, lines.map((line) => `${line}\n`).join(''))
-  if (isSynced) fsyncSync(file)
-  closeSync(file)
+  try {
+    writeFileSync(file, lines.map((line) => `${line.padStart(1000)}\n`).join(''))
+    if (isSynced) fsyncSync(file)
+  } finally {
+    closeSync(file)
+  }
 }
 
 const replica = new StoreReplica({
