@@ -108,8 +108,14 @@ async function processFaultConformance(t: Test, cluster: Cluster): Promise<void>
     return status?.state?.running && `${status.containerID} ${status.state.running.startedAt}`
   }
   const first = await runOf()
+  const pods = client.resource(resources.pods, 'default')
+  // A new pod has no back-off, so only the fault can keep it down.
+  await pods.create({ metadata: { name: 'held' }, spec: { containers: [{ name: 'a', image: 'a' }] } })
+  await cluster.waitFor('the pod', async () => (await pods.get('held')).status?.phase === 'Running')
   t.equal(await faults.kill('pod/n2'), 'pod/default/n2')
   await cluster.waitFor('the container to restart', async () => ((await runOf()) ?? first) !== first)
+  const [held] = await faults.run([{ kind: 'kill', target: 'pod/held', atMs: 0, durationMs: 500 }])
+  t.same(held?.witness, { isSeen: true, text: 'it stayed down' })
   await t.rejects(faults.cut('pod/n2'), /pods are simulated/)
   const before = await runOf()
   await faults.powerOff('n2')

@@ -12,6 +12,7 @@ import { assertAllHandled, type WantedNetwork } from '../../lib/faults/active/wa
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type ClusterFile, type ClusterNetwork, portOf, processesOfKind } from '../definition/cluster-file.ts'
 import { sourcePortsOf } from '../definition/cluster-plan.ts'
+import { macOf } from './network-plan.ts'
 
 export interface RulesInput {
   readonly cluster: ClusterFile
@@ -77,6 +78,9 @@ export function faultRules(input: RulesInput, node: string): string {
         ...losses,
         // A kubelet's probes of its own pods do not cross the node's link, so no partition stops them.
         ...(hook === 'forward' ? jumps : onLink(jumps)),
+        ...(hook === 'input'
+          ? injected.flatMap((partition) => strayPacketsOfNodes(input, partition, node))
+          : []),
       ]),
     ),
   ]
@@ -162,6 +166,20 @@ function strayMatches(end: 's' | 'd', { link, addresses }: LinkedPod): readonly 
   }
   const device = `${end === 's' ? 'iifname' : 'oifname'} "${link}"`
   return [ofFamily('ip'), ofFamily('ip6'), 'ether type != { ip, ip6 }'].map((stray) => `${device} ${stray}`)
+}
+
+/** The rules that lose the link-local, broadcast and multicast packets from the nodes on another side. */
+function strayPacketsOfNodes({ network }: RulesInput, partition: Partition, node: string): readonly string[] {
+  const own = partition.processes[node]
+  const far = network.nodes.filter(
+    (other) => own !== undefined && (partition.processes[other.node] ?? own) !== own,
+  )
+  const lose = counted('goto lose', partitionCounter(partition))
+  return far.flatMap(({ address }) =>
+    ['meta pkttype != host', 'ip6 saddr fe80::/10', 'ip6 daddr fe80::/10'].map(
+      (stray) => `iifname "eth0" ether saddr ${macOf(address)} ${stray} ${lose}`,
+    ),
+  )
 }
 
 /** Drops the marked packets as they leave these devices. */

@@ -23,11 +23,12 @@ import { hasHarm } from '../../lib/faults/fault.ts'
 import { PodRefused } from '../../lib/faults/refusal.ts'
 import type { FaultWatch } from '../../lib/faults/witness.ts'
 import { sleep } from '../../lib/platform/clock.ts'
+import type { StoredContainer } from '../../kubelet/runtime/oci/container-directory.ts'
 import { writeHeldPods } from '../../kubelet/state/held-pods.ts'
 import { unreachable } from '../../lib/platform/assert.ts'
 import {
   cpuTicksOf,
-  isStartingContainer,
+  readContainersOf,
   readStoredPods,
   recordPowerLoss,
   signalPods,
@@ -227,6 +228,7 @@ export class KernelFaults {
       packets: this.#packets,
       volumes: this.#volumes,
       cpuTicks: () => cpuTicksOf(this.#host, this.#podsUnder(targets)),
+      containerIds: () => this.#containersOf(targets).map(({ record }) => record.id),
       hasRunningContainer: () => this.#podsUnder(targets).some(({ containers }) => containers.length > 0),
     })
   }
@@ -269,11 +271,9 @@ export class KernelFaults {
     signal: 'SIGSTOP' | 'SIGKILL',
     held: readonly FaultTarget[],
   ): Promise<void> {
-    const { clock, files } = this.#host
-    const uids = held.map(uidOf).filter((uid) => uid !== undefined)
+    const { clock } = this.#host
     const isStarting = (): boolean =>
-      uids.length > 0 &&
-      this.#nodes().some(({ node }) => isStartingContainer(files, this.#rootOf(node), uids))
+      this.#containersOf(held).some(({ startedAtMs, end }) => startedAtMs === undefined && !end)
     const deadlineMs = clock.monotonicMs() + startTimeoutMs
     // The wait comes first, because `runc start` never returns for a container that has been stopped.
     while (isStarting() && clock.monotonicMs() < deadlineMs) await sleep(clock, pollMs)
@@ -330,6 +330,13 @@ export class KernelFaults {
     return this.#nodes().flatMap(({ node }) =>
       readStoredPods(this.#host, this.#rootOf(node)).map((pod) => ({ ...pod, node })),
     )
+  }
+
+  /** Only for those of the targets that are pods. */
+  #containersOf(targets: readonly FaultTarget[]): readonly StoredContainer[] {
+    const uids = targets.map(uidOf).filter(isDefined)
+    if (uids.length === 0) return []
+    return this.#nodes().flatMap(({ node }) => readContainersOf(this.#host.files, this.#rootOf(node), uids))
   }
 
   #podsUnder(targets: readonly FaultTarget[]): readonly LocatedPod[] {

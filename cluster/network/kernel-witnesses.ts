@@ -15,6 +15,8 @@ interface KernelObserver {
   readonly volumes: VolumeFaults
   /** By pid, for all processes of the target's pods. */
   cpuTicks(): ReadonlyMap<number, number>
+  /** All containers of a target that is a pod, including those that have ended. */
+  containerIds(): readonly string[]
   hasRunningContainer(): boolean
 }
 
@@ -30,7 +32,7 @@ export function watchKernel(fault: WatchedFault, kernel: KernelObserver): FaultW
     case 'kill':
     case 'power-off':
     case 'power-cut':
-      return async () => downReport(!kernel.hasRunningContainer())
+      return watchContainers(kernel)
     case 'pause':
       return watchCpu(kernel)
     case 'isolate':
@@ -52,6 +54,12 @@ export function watchKernel(fault: WatchedFault, kernel: KernelObserver): FaultW
     default:
       return unreachable(kind)
   }
+}
+
+function watchContainers(kernel: KernelObserver): FaultWatch {
+  const before = kernel.containerIds()
+  return async () =>
+    downReport(!kernel.hasRunningContainer() && kernel.containerIds().every((id) => before.includes(id)))
 }
 
 function watchCpu(kernel: KernelObserver): FaultWatch {

@@ -84,7 +84,7 @@ export function hostLines(network: ClusterNetwork): readonly string[] {
  * Derives a MAC address from an IP address, so that it never changes and no neighbor's cache goes stale. A
  * bridge would otherwise take the lowest MAC address among its ports, which changes as nodes come and go.
  */
-function macOf(ipv4: string): string {
+export function macOf(ipv4: string): string {
   return ['02:73', ...ipv4.split('.').map((byte) => Number(byte).toString(16).padStart(2, '0'))].join(':')
 }
 

@@ -185,7 +185,16 @@ const warnings: readonly (readonly [string, Case, RegExp])[] = [
   ],
   ['all faults are power-offs', { faults: [{ ...cut, kind: 'power-off' }] }, /power-off keeps data/],
   ['one fault is a power-off', { faults: [kill, { ...cut, kind: 'power-off' }] }, /^$/],
-  ['one fault lacks its witness', { faults: [kill, unnoticed] }, /full-disk at 1.0 s does not count/],
+  [
+    'one fault lacks its witness',
+    { faults: [kill, unnoticed] },
+    /full-disk at 1.0 s does not count.*outlast the other/,
+  ],
+  [
+    'a recorder has no schedule',
+    { faults: [], scheduledFaultCount: 0, driver: 'recorder' },
+    /no fault was scheduled/,
+  ],
   ['an unawaited write is lost', { hasUnawaitedWork: true, lostMs: [900] }, /lacks no await/],
 ]
 

@@ -47,6 +47,11 @@ export function coverageOf(record: ApplicationRecord, { result, violations }: Ve
       !record.failure &&
       'no write succeeded after the faults; the clients may not have reconnected',
     ...(faults.some(countsAsTested) ? missingWitnesses(record) : []),
+    result === 'held' &&
+      record.hasRealPods &&
+      record.replicas.length > 0 &&
+      record.scheduledFaultCount === 0 &&
+      'no fault was scheduled, so Skedia cannot tell whether one touched a replica',
     result === 'held' && syncWarning(record),
   ].filter((warning) => typeof warning === 'string')
   const hasLostData = violations.some(({ checker }) => checker === 'lost-writes')
@@ -67,9 +72,19 @@ export function countsAsTested({ touched, witness }: InjectedFault): boolean {
 export function missingWitnesses({ faults }: ApplicationRecord): readonly string[] {
   return faults
     .filter((fault) => fault.touched.length > 0 && !countsAsTested(fault))
-    .map(({ kind, startMs, witness }) => {
+    .map((fault) => {
+      const { kind, startMs, witness } = fault
       const wanted = defined(witnessOfKind(kind), `the witness of ${kind}`)
-      return `the ${kind} at ${moment(startMs, 1)} does not count, because ${witness?.text}; to make it count, ${witnesses[wanted]}`
+      // An earlier fault may already have dropped the packets or failed the writes that this one would meet.
+      const isMasked = faults.some(
+        (other) =>
+          other.startMs <= startMs &&
+          other.endMs >= fault.endMs &&
+          countsAsTested(other) &&
+          other.touched.some((name) => fault.touched.includes(name)),
+      )
+      const advice = isMasked ? 'let it outlast the other faults of its replicas' : witnesses[wanted]
+      return `the ${kind} at ${moment(startMs, 1)} does not count, because ${witness?.text}; to make it count, ${advice}`
     })
 }
 

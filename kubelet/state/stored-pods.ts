@@ -6,7 +6,11 @@ import { FilesError } from '../../lib/platform/files.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { StoredSandbox } from '../network/cni-network.ts'
-import { readContainer, type StoredProcess } from '../runtime/oci/container-directory.ts'
+import {
+  readContainer,
+  type StoredContainer,
+  type StoredProcess,
+} from '../runtime/oci/container-directory.ts'
 import { isShimAlive } from '../runtime/oci/shim-process.ts'
 import { readState } from './state-files.ts'
 
@@ -112,15 +116,17 @@ export function cpuTicksOf(host: Host, pods: readonly StoredPod[]): ReadonlyMap<
   return ticks
 }
 
-/** Whether the kubelet has created a container of one of these pods, and has not finished starting it. */
-export function isStartingContainer(files: Host['files'], rootDir: string, uids: readonly string[]): boolean {
+/** The records of all containers of these pods, whether they are starting, running or have ended. */
+export function readContainersOf(
+  files: Host['files'],
+  rootDir: string,
+  uids: readonly string[],
+): readonly StoredContainer[] {
   const directory = `${rootDir}/containers`
-  return (files.exists(directory) ? files.list(directory) : []).some((id) => {
-    const stored = readContainer(files, `${directory}/${id}`)
-    return (
-      stored && uids.includes(stored.record.owner.podUid) && stored.startedAtMs === undefined && !stored.end
-    )
-  })
+  return (files.exists(directory) ? files.list(directory) : [])
+    .map((id) => readContainer(files, `${directory}/${id}`))
+    .filter(isDefined)
+    .filter(({ record }) => uids.includes(record.owner.podUid))
 }
 
 /** Counts a power loss, which changes the boot id that the node's next kubelet sees. See `own-state.ts`. */

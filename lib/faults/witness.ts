@@ -6,7 +6,7 @@
 
 /** Each witness, with the advice for a fault that lacks it. The advice completes "To make it count, …". */
 export const witnesses = {
-  /** No process or container of the target was running when the fault ended. */
+  /** No container of the target was started, and nothing of it was running when the fault ended. */
   'stayed-down': 'repeat the run, and report a bug in Skedia if the target runs again',
   /** No process of the target used the CPU between the start and the end of the fault. */
   'no-cpu-time': 'begin it while no container of the target is starting',

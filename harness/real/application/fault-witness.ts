@@ -54,10 +54,11 @@ function refusedWrite(fault: InjectedFault, disk: WitnessReport, run: RunObserva
   )
   if (line) return { isSeen: true, text: `${line.process} logged that its disk was full` }
   const failures = run.attempts.filter(({ isWrite, error }) => isWrite && error !== undefined)
-  // An error that also occurs outside this fault, as on a secondary, may have another cause.
+  // An error that also occurs before the faults, as on a secondary, has another cause.
+  const firstDueMs = Math.min(...run.faults.map(({ dueMs }) => dueMs))
   const usual = new Set(
     failures
-      .filter(({ returnMs }) => returnMs < fault.dueMs)
+      .filter(({ returnMs }) => returnMs < firstDueMs)
       .map(({ client, error }) => patternOf(`${error}`) + client),
   )
   const others = run.faults.filter(({ kind, touched }) => kind !== fault.kind && touched.length > 0)

@@ -15,6 +15,7 @@ import {
   recorder,
 } from '../../../cli/exports/testing.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
+import { counted } from '../../../lib/trace/wording.ts'
 import { replayRun } from '../../sim/run/replay.ts'
 
 const cluster = await startCluster({
@@ -68,7 +69,7 @@ async function testWith(stored: string[], damage: (values: string[], replica: st
     read: async ({ name }) => [
       ...(writeCount > 10 ? damage([...stored], name) : stored),
       '',
-      `(${stored.length} rows)`,
+      `(${counted(stored.length / 2, 'row')})`,
     ],
   }
   return app.test([kill], client)

@@ -59,7 +59,9 @@ export class EarlierValues {
     const acknowledged = [...atFirst].filter((value) => this.#acknowledged.has(value))
     const earlier = [...new Set([...this.replicated, ...acknowledged])].filter((value) => !written.has(value))
     // A client may also print lines that are no values, such as `(3 rows)`. Those change without any fault.
-    const changing = [...atLatest].filter((value) => !atFirst.has(value) && !looksWritten(value))
+    const changing = [...atFirst, ...atLatest].filter(
+      (value) => atFirst.has(value) !== atLatest.has(value) && !looksWritten(value),
+    )
     const noise = new Set(changing.map(patternOf))
     const isUnexpected = (value: string): boolean =>
       this.#isJudged(value) &&

@@ -15,7 +15,7 @@ t.setTimeout(3 * timeout)
 const runsDir = mkdtempSync(`${tmpdir()}/skedia-witnesses-`)
 const cluster = await startCluster({
   members: 1,
-  nodes: 1,
+  nodes: 2,
   runtime: 'runc',
   volumeType: 'disk',
   timeoutMs: 60_000,
@@ -36,11 +36,12 @@ const container = {
   volumeMounts: [{ name: 'data', mountPath: '/data' }],
 }
 const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '32Mi' } } }
+const onN1 = { terminationGracePeriodSeconds: 1, nodeSelector: { 'kubernetes.io/hostname': 'n1' } }
 const podOf = (name: string, ...containers: readonly object[]) => ({
   apiVersion: 'v1',
   kind: 'Pod',
   metadata: { name },
-  spec: { terminationGracePeriodSeconds: 1, containers },
+  spec: { ...onN1, containers },
 })
 await cluster.apply(
   {
@@ -49,7 +50,7 @@ await cluster.apply(
     metadata: { name: 'db' },
     spec: {
       selector: { matchLabels: labels },
-      template: { metadata: { labels }, spec: { terminationGracePeriodSeconds: 1, containers: [container] } },
+      template: { metadata: { labels }, spec: { ...onN1, containers: [container] } },
       volumeClaimTemplates: [{ metadata: { name: 'data' }, spec: claim }],
     },
   },
@@ -76,10 +77,14 @@ async function inPod(pod: string, script: string): Promise<string> {
   return (await promisify(execFile)('kubectl', args, { timeout: 20_000 })).stdout
 }
 
+async function connects(pod: string, address: string): Promise<boolean> {
+  return (await inPod(pod, `echo | nc -w 1 ${address} >/dev/null 2>&1; echo $?`)) === '0\n'
+}
+
 /** Runs `observe` while the fault is active. */
 async function during<T>(fault: UntimedFault, observe: () => Promise<T>): Promise<T> {
   let hasBegun = false
-  const schedule = [{ ...fault, atMs: 0, durationMs: 6000 }]
+  const schedule = [{ ...fault, atMs: 0, durationMs: 4000 }]
   const running = cluster.faults.run(schedule, {
     onInjection: () => {
       hasBegun = true
@@ -144,11 +149,7 @@ t.test(
   { timeout },
   async (t) => {
     const linkLocal = /fe80[^/]*/.exec(await inPod('db-0', 'ip -6 addr show eth0'))?.[0]
-    const reaches = () =>
-      inPod('peer', `echo | nc -w 1 ${linkLocal}%eth0 8080`).then(
-        () => true,
-        () => false,
-      )
+    const reaches = () => connects('peer', `${linkLocal}%eth0 8080`)
     await cluster.waitFor('the link-local address', reaches)
     t.notOk(await during({ kind: 'isolate', direction: 'both', target }, reaches))
     t.notOk(await during({ kind: 'split', target, with: [], from: ['rest'] }, reaches))
@@ -175,4 +176,18 @@ t.test('a container that waits for its restart does not start in a paused pod', 
   const [injection] = await paused
   t.same(injection?.witness, { isSeen: true, text: 'it used no CPU time' })
   await cluster.waitFor('the restart', async () => (await statusOf())?.restartCount !== before)
+})
+
+t.test('a partition of nodes also stops their link-local packets', { timeout }, async (t) => {
+  for (const nodeName of ['n1', 'n2']) {
+    const pod = podOf(nodeName, { name: 'web', image, command: ['httpd', '-f', '-p', '8090'] })
+    await cluster.apply({ ...pod, spec: { ...pod.spec, nodeName, nodeSelector: {}, hostNetwork: true } })
+  }
+  const linkLocal = await cluster.waitFor(
+    'an address',
+    async () => /fe80[^/]*/.exec(await inPod('n2', 'ip -6 addr show eth0'))?.[0],
+  )
+  const reaches = () => connects('n1', `${linkLocal}%eth0 8090`)
+  await cluster.waitFor('the link-local address', reaches)
+  t.notOk(await during({ kind: 'split', target: 'node/n1', with: [], from: ['rest'] }, reaches))
 })
