@@ -5,6 +5,7 @@
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { pick, type Random, seededRandom } from '../../lib/platform/random.ts'
+import { packCells, unpackCells } from '../cells.ts'
 import { bytes, ClusterFixture, type FixtureMember, putOf } from '../cluster.fixture.ts'
 
 t.setTimeout(120_000)
@@ -207,5 +208,32 @@ void t.test(
       run.renewals.filter(({ callMs }) => callMs >= revokedMs),
       [],
     )
+  },
+)
+
+void t.test(
+  'a leader that has been replaced does not renew a lease that its successor has revoked',
+  async (t) => {
+    const run = new LeaseRun(1)
+    await run.start()
+    const { cluster } = run
+    const replaced = defined(cluster.leader(), 'a leader')
+    const others = cluster.members.filter((member) => member !== replaced)
+    const { service } = defined(replaced.member, 'its member').inspect
+    await cluster.settle(new Promise((resolve) => service.leases.keepAlive(run.lease, resolve)))
+    for (const { name } of others) cluster.world.network.links.cut(name, replaced.name)
+    cluster.world.pause(replaced.process)
+    await cluster.world.runUntil(() => others.some(({ member }) => member?.status().role === 'leader'), 3000)
+    const revoker = cluster.client(
+      'revoker',
+      others.map(({ name }) => name),
+    )
+    await cluster.settle(revoker.leaseRevoke(run.lease))
+    cluster.world.resume(replaced.process)
+    t.equal(replaced.member?.status().role, 'leader', 'it has not noticed yet')
+    const response = new Promise<Uint8Array>((resolve) =>
+      service.peerRequests.dispatch(packCells(['renew-lease', run.lease]), resolve),
+    )
+    t.same(unpackCells(await cluster.settle(response), 'a response'), ['ok'], 'it promises nothing')
   },
 )
