@@ -202,6 +202,13 @@ t.test('evaluation stops at the cost limit', async (t) => {
   t.equal(meter.spent, 1)
 })
 
+t.test('work that Kubernetes does not charge for is limited too', async (t) => {
+  const doubling = compile(`[[1]]${'.map(a, a + a)'.repeat(40)}.size()`, { variables: new Map() })
+  const meter = new CostMeter(10_000)
+  t.throws(() => doubling.evaluate(new Map(), meter), new CostError())
+  t.ok(meter.spent < 1000)
+})
+
 t.test('a pathological regular expression does not block the process', async (t) => {
   const text = `'${'a'.repeat(10_000)}b'.matches('^(a+)+$')`
   t.equal(run(text), 'false')

@@ -231,6 +231,7 @@ export function applyOperator(operator: string, left: CelValue, right: CelValue)
 /** `value in container`. */
 export function isIn(value: CelValue, container: CelValue): boolean {
   if (container instanceof CelMap) {
+    if (container.type !== undefined && typeof value !== 'string') throw noSuchOverload()
     const key = mapKeyOf(value)
     return key !== undefined && container.get(key) !== undefined
   }

@@ -41,11 +41,11 @@ export class CostMeter {
     this.#onCost?.(cost)
   }
 
-  /** Counts work that Kubernetes does not charge for. @throws CostError if it is far above the limit */
+  /** Counts uncharged work, in items or characters. @throws CostError if it is far above the limit */
   work(amount: number): void {
     this.#worked += amount
     if (this.#worked > workFactorMax * this.limit) throw new CostError()
-    this.#onCost?.(amount)
+    this.#onCost?.(amount / workFactorMax)
   }
 }
 
@@ -88,8 +88,8 @@ export function operatorCost(
   return traversal(Math.min(contentSize(left), contentSize(right)))
 }
 
-/** The work of an operator whatever its cost. */
+/** The items that an operator compares or copies, whatever its cost. */
 export function operatorWork(operator: string, left: CelValue, right: CelValue): number {
   if (operator === 'in') return right instanceof CelList ? right.size : 0
-  return operator === '+' && typeof left !== 'bigint' ? traversal(sizeOf(left) + sizeOf(right)) : 0
+  return operator === '+' && typeof left !== 'bigint' ? sizeOf(left) + sizeOf(right) : 0
 }

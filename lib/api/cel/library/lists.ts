@@ -166,6 +166,7 @@ const general: readonly Overload[] = [
     result: 'list(dyn)',
     run: (list, depth) => CelList.of(flatten(listOf(list), Number(intOf(depth)))),
     cost: flattenCost,
+    work: ([list]) => sizeOf(list),
   }),
   memberFunction('reverse', {
     parameters: 'list(A)',
@@ -189,7 +190,7 @@ const general: readonly Overload[] = [
       result: `list(${type})`,
       run: (list) => sorted(listOf(list)),
       cost: sortCost,
-      work: ([list]) => sizeOf(list),
+      work: ([list]) => Math.ceil(sizeOf(list) * Math.log2(1 + sizeOf(list))),
     }),
   ),
   globalFunction('lists.range', {

@@ -208,7 +208,7 @@ export const stringLibrary: readonly Overload[] = [
     result: 'string',
     run: (template, args) => formatTemplate(textOf(template), listOf(args)),
     cost: traversalCost(),
-    work: ([, args]) => contentCost(args),
+    work: ([, args]) => 10 * contentCost(args),
   }),
   globalFunction('strings.quote', {
     parameters: 'string',
