@@ -27,11 +27,9 @@ import {
   addFeatureFlags,
   type FeatureFlags,
   featuresOf,
-  parseRuntimeConfig,
-  runtimeConfigOf,
-  unservedVersionsOf,
   type Switches,
 } from '../lib/component/feature-flags.ts'
+import { parseRuntimeConfig, runtimeConfigOf, unservedVersionsOf } from '../lib/component/runtime-config.ts'
 import { liveIdentity, readIdentity } from '../lib/component/live-identity.ts'
 import { readAccountKeys, checkAccountKeyFlags, type AccountKeyFlags } from './startup/account-key-flags.ts'
 import { addNetworkFlags, bindHostsOf, parseAlias, type NetworkFlags } from './startup/network-flags.ts'
@@ -40,7 +38,8 @@ import { addRevokedGroupsFlag, revokedGroupsOf } from './startup/revoked-groups.
 import { runComponent, startError } from '../lib/component/run-component.ts'
 import { addServingFlags, readServing, type ServingFlags } from './startup/serving-flags.ts'
 import { createSideThread } from './startup/side-thread.ts'
-import { addStoreFlags, describeStore } from './startup/store-access.ts'
+import { addStoreFlags } from './startup/store-access.ts'
+import { describeStore } from './startup/store-servers.ts'
 import { type ComponentPlatform, parseFlags } from '../lib/component/entry-point.ts'
 import type { Files } from '../lib/platform/files.ts'
 

@@ -1,7 +1,8 @@
 import { Command } from 'commander'
 import t from 'tap'
 import { type StoreFlags } from './store-connection.ts'
-import { addStoreFlags, describeStore, parseServers } from './store-access.ts'
+import { addStoreFlags } from './store-access.ts'
+import { describeStore, parseServers } from './store-servers.ts'
 
 function flagsOf(...args: readonly string[]): StoreFlags {
   const command = addStoreFlags(new Command().exitOverride())

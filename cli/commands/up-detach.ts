@@ -8,16 +8,21 @@ import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { lockDirectory, nameAt, prepareDirectory } from '../../cluster/state/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
-import { type Step } from '../../cluster/lifecycle/bring-up.ts'
+import type { Step } from '../../cluster/lifecycle/bring-up.ts'
 import { version } from '../../cluster/version.ts'
 import { sleep } from '../../lib/platform/clock.ts'
-import { createNodePlatform } from '../../lib/platform/node/platform.ts'
+import { createNodeClock } from '../../lib/platform/node/clock.ts'
+import { createNodeDisk } from '../../lib/platform/node/disk.ts'
+import { createNodeFiles } from '../../lib/platform/node/files.ts'
+import { createNodeProcesses } from '../../lib/platform/node/processes.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ProcessExit } from '../../lib/platform/processes.ts'
 import { type ReadyEvent, renderBanner } from '../output/banner.ts'
 import { type OutputForm, renderNote, renderStep } from '../output/steps.ts'
 
 const pollMs = 15
+
+type DetachPlatform = Pick<Platform, 'clock' | 'files' | 'processes'>
 
 export interface DetachOptions {
   readonly dir: string
@@ -30,7 +35,13 @@ export interface DetachOptions {
 
 /** @returns the exit code */
 export async function detach(shell: Shell, options: DetachOptions): Promise<number> {
-  const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+  // A whole platform would load TLS, HTTP and a logger before the supervisor can start.
+  const platform = {
+    clock: createNodeClock(),
+    disk: createNodeDisk(),
+    files: createNodeFiles(),
+    processes: createNodeProcesses(),
+  }
   prepareDirectory(platform.files, options.dir)
   lockDirectory(platform, {
     dir: options.dir,
@@ -45,7 +56,7 @@ export async function detach(shell: Shell, options: DetachOptions): Promise<numb
 /** Runs `skedia ...args` in the background and relays its progress. @returns the exit code */
 export async function spawnSupervisor(
   shell: Shell,
-  platform: Platform,
+  platform: DetachPlatform,
   options: DetachOptions,
   args: readonly string[],
 ): Promise<number> {
@@ -90,7 +101,7 @@ const ownFlags = new Set(['--detach', '--json', '--plain', '--no-color', '-q', '
 
 async function follow(
   shell: Shell,
-  platform: Platform,
+  platform: DetachPlatform,
   options: DetachOptions,
   log: {
     readonly path: string

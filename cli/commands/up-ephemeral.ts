@@ -1,5 +1,4 @@
 /** `skedia up --ephemeral`: a cluster for one test, deleted even if the test crashes. */
-import { Option } from 'commander'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import { lockDirectory } from '../../cluster/state/directory/directory.ts'
@@ -7,11 +6,6 @@ import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { removeAbandonedClusters } from '../../cluster/lifecycle/abandoned-clusters.ts'
 import { purge } from '../../cluster/lifecycle/teardown.ts'
-
-export function ephemeralOption(): Option {
-  const description = 'create a temporary cluster that is deleted when it stops or standard input closes'
-  return new Option('--ephemeral', description).conflicts('detach')
-}
 
 /** @throws CliError if `dir` already contains a cluster */
 export async function runEphemeral(shell: Shell, dir: string, run: () => Promise<number>): Promise<number> {

@@ -8,7 +8,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { Backup } from '../../cluster/state/backup/backup-file.ts'
 import { parseIpAddress } from '../../lib/api/meta/ip-address.ts'
-import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
+import { CliError } from '../../lib/component/cli-error.ts'
 import { clusterPaths, type EtcdEngine } from '../../cluster/definition/cluster-file.ts'
 import { apiserversMax, fakeNodesMax, nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import {
@@ -21,33 +21,22 @@ import {
 import { addNodeSettingsFlags, type NodeSettings } from '../../kubelet/startup/node-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { StoreServers } from '../../apiserver/startup/store-connection.ts'
-import { bringUp, type BringUpOptions, type RunningCluster } from '../../cluster/lifecycle/bring-up.ts'
-import { awaitSupervisorExit } from '../../cluster/supervisor/watchdog.ts'
 import { requireMachineLayout } from '../../cluster/options/shape.ts'
 import type { UpOptions } from '../../cluster/options/up-options.ts'
-import { startBalancerThread } from '../../cluster/network/load-balancer/balancer-thread.ts'
-import { createClusterPlatform } from '../../cluster/host/cluster-platform.ts'
-import { version } from '../../cluster/version.ts'
 import { type Address, formatAddress } from '../../lib/platform/network.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { loadLevel } from '../../lib/platform/node/level-package.ts'
 import { keepOwnedDirectory } from '../../lib/platform/node/owned-directories.ts'
-import { watchParent } from '../../lib/platform/node/parent.ts'
+import { createTokenKey } from '../../lib/platform/node/token-key.ts'
 import { withInputFile } from '../../lib/platform/node/piped-input.ts'
-import { createNodePlatform, installFatalHandlers } from '../../lib/platform/node/platform.ts'
-import { createFileRecorder } from '../../lib/platform/node/recorder.ts'
-import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { addHostAliasFlag, parseUpstreamsOfNodes } from '../../addons/dns/startup/flags.ts'
 import { addVersionFlags, type Switches } from '../../lib/component/feature-flags.ts'
-import { describeStore, parseServers } from '../../apiserver/startup/store-access.ts'
+import { describeStore, parseServers } from '../../apiserver/startup/store-servers.ts'
 import { parseDurationFlag } from '../../lib/component/component-flags.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
-import { readyEvent, renderBanner } from '../output/banner.ts'
-import { outputForm, type OutputForm, renderNews, renderNote, renderStep } from '../output/steps.ts'
+import { outputForm } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { grantAccess } from './up-access.ts'
 import { detach } from './up-detach.ts'
-import { ephemeralOption, runEphemeral } from './up-ephemeral.ts'
 
 interface UpFlags
   extends NodeSettings,
@@ -131,7 +120,12 @@ export const up: Subcommand = {
         integer(1, 3600),
       )
       .option('--detach', 'run in the background, and return when the cluster is Ready')
-      .addOption(ephemeralOption())
+      .addOption(
+        new Option(
+          '--ephemeral',
+          'create a temporary cluster that is deleted when it stops or standard input closes',
+        ).conflicts('detach'),
+      )
       .option('--merge-kubeconfig', 'add a context to your kubeconfig; down --purge removes it')
       .option('--json', 'print one JSON object per step')
       .option('--plain', 'disable colours')
@@ -205,6 +199,7 @@ function collectSans(text: string, before: readonly string[] = []): readonly str
 async function backupOf(shell: Shell, { restore }: UpFlags): Promise<Backup | undefined> {
   if (restore === undefined) return undefined
   const { readBackup } = await import('../../cluster/state/backup/backup-file.ts')
+  const { createNodePlatform } = await import('../../lib/platform/node/platform.ts')
   return readBackup(createNodePlatform({ component: 'cli', logLevel: 'silent' }), absolute(shell, restore))
 }
 
@@ -255,113 +250,19 @@ async function runConfigured(shell: Shell, given: UpFlags): Promise<number> {
   if (!flags.ephemeral && createNodeFiles().exists(clusterPaths(dir).clusterFile)) keepOwnedDirectory(dir)
   if (flags.detach)
     return detach(shell, { dir, form, name: flags.name ?? defaultName, isQuiet: flags.quiet === true })
-  const stay = (): Promise<number> => runInForeground(shell, { ...flags, backup }, dir, form)
-  return flags.ephemeral ? runEphemeral(shell, dir, stay) : stay()
-}
-
-async function runInForeground(
-  shell: Shell,
-  flags: UpFlags & Pick<BringUpOptions, 'backup'>,
-  dir: string,
-  form: OutputForm,
-): Promise<number> {
-  const write = (text: string) => {
-    if (!flags.quiet) shell.stdout.write(text)
-  }
-  const onNote = (note: string): void => write(renderNote(form, note))
-  const recorder = createFileRecorder(`${clusterPaths(dir).elections}/supervisor.jsonl`)
-  const platform = { ...createClusterPlatform('supervisor'), recorder, fatal: fatalOf(shell) }
-  installFatalHandlers(platform.fatal)
-  const own = { platform, shell, dir, onNote }
-  const start = await starterOf(flags, own)
-  if (start === undefined) return exitCodes.ok
-  const stopping = new AbortController()
-  const stopRequested = new Promise<void>((resolve) =>
-    stopping.signal.addEventListener('abort', () => resolve(), { once: true }),
-  )
-  const started: { cluster?: RunningCluster; isStoppedFromOutside?: boolean } = {}
-  const requestStop = () => {
-    if (stopping.signal.aborted) {
-      shell.stderr.write('killing everything now\n')
-      void (started.cluster?.stopNow() ?? Promise.resolve()).finally(() => shell.exit(exitCodes.interrupted))
-    }
-    stopping.abort(interrupted())
-  }
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) shell.onSignal(signal, requestStop)
-  if (flags.ephemeral) watchParent(() => stopping.abort(interrupted()))
-
-  if (form !== 'json') write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n\n`)
-  const running = await start({
-    backup: flags.backup,
-    ...own,
-    balancer: startBalancerThread(platform, onNote),
-    hasWatchdog: flags.background,
-    loadConsistencyCheck: async () => (await import('../../harness/real/register-check.ts')).RegisterCheck,
+  // The search for primes takes another core while this one loads the supervisor and issues certificates.
+  const isNew = backup === undefined && !createNodeFiles().exists(clusterPaths(dir).clusterFile)
+  const tokenKey = isNew ? createTokenKey() : undefined
+  const { runInForeground } = await import('./up-foreground.ts')
+  const derived = {
+    backup,
+    tokenKey,
     requested: requestedOf(shell, flags),
-    runtime: flags.runtime,
     timeoutMs: (flags.timeout ?? defaultTimeoutSeconds) * 1000,
     canExtendTimeout: flags.timeout === undefined,
-    stepTimeoutMs: flags.stepTimeout && flags.stepTimeout * 1000,
-    onStep: (step) => write(renderStep(form, step)),
-    onStop: () => {
-      started.isStoppedFromOutside = true
-      stopping.abort(interrupted())
-    },
-    signal: stopping.signal,
-  })
-  started.cluster = running
-  const { watchdog } = running.supervisor
-  await watchdog?.start()
-  const access = { shell, files: platform.files, flags, onNote, signal: stopping.signal }
-  const narrator = flags.quiet || flags.background ? undefined : await narratorOf(own, running, form)
-  const code = announce(shell, running, form, await grantAccess(access, running))
-  await stopRequested
-  await narrator?.close()
-  await watchdog?.close()
-  if (form !== 'json') write('\nstopping pods and processes (press Ctrl-C again to kill them)\n')
-  const startMs = platform.clock.monotonicMs()
-  await running.stop()
-  // The other command may be `down --purge`, so this message does not promise that the data is kept.
-  const fate = started.isStoppedFromOutside ? 'as another command asked' : `all data kept in ${dir}`
-  const stopMs = Math.round(platform.clock.monotonicMs() - startMs)
-  write(
-    form === 'json'
-      ? `${JSON.stringify({ v: 1, type: 'stopped', ms: stopMs })}\n`
-      : ` stopped in ${stopMs} ms · ${flags.ephemeral ? `removing ${dir}` : fate}\n`,
-  )
-  return code
-}
-
-function fatalOf(shell: Shell): (error: Error) => void {
-  return (error) => {
-    shell.stderr.write(`skedia up: ${error.stack ?? error.message}\n`)
-    shell.exit(exitCodes.bug)
   }
-}
-
-async function narratorOf(
-  { platform, shell }: { readonly platform: Platform; readonly shell: Shell },
-  running: RunningCluster,
-  form: OutputForm,
-): Promise<Component | undefined> {
-  if (form === 'json') return undefined
-  const { narrate } = await import('../../cluster/observer/narrator.ts')
-  return narrate(platform, running, (tone, text) =>
-    shell.stdout.write(renderNews(form, { atMs: platform.clock.wallMs(), tone, text })),
-  )
-}
-
-/** The function that starts the cluster. A watchdog waits here, and gets undefined if it is never needed. */
-async function starterOf(
-  { takeOver, watchdog }: UpFlags,
-  own: Parameters<typeof awaitSupervisorExit>[0],
-): Promise<typeof bringUp | undefined> {
-  if (!takeOver && !watchdog) return bringUp
-  // Import before waiting, because the installed files may have changed by the time that the supervisor dies.
-  const successor = await import('../../cluster/lifecycle/take-over.ts')
-  if (takeOver) return successor.takeOver
-  const predecessor = await awaitSupervisorExit(own)
-  return predecessor && ((options) => successor.succeed(options, predecessor))
+  const stay = (): Promise<number> => runInForeground(shell, { ...flags, ...derived }, dir, form)
+  return flags.ephemeral ? (await import('./up-ephemeral.ts')).runEphemeral(shell, dir, stay) : stay()
 }
 
 function requestedOf(shell: Shell, flags: UpFlags): UpOptions {
@@ -383,27 +284,6 @@ function etcdOf(shell: Shell, flags: UpFlags): EtcdEngine | undefined {
     ...(etcdCertfile === undefined ? {} : { certificateFile: absolute(shell, etcdCertfile) }),
     ...(etcdKeyfile === undefined ? {} : { keyFile: absolute(shell, etcdKeyfile) }),
   }
-}
-
-function interrupted(): CliError {
-  return new CliError({
-    code: 'E_NOT_READY',
-    message: 'stopped before the cluster was Ready',
-    exitCode: exitCodes.interrupted,
-  })
-}
-
-/** Prints the summary and returns the exit code. */
-function announce(shell: Shell, running: RunningCluster, form: OutputForm, clientDir: string): number {
-  const { missing, timedOut } = running.readiness
-  shell.stdout.write(
-    renderBanner(
-      form,
-      { ...readyEvent(running), kubeconfig: clusterPaths(clientDir).kubeconfig },
-      shell.program,
-    ),
-  )
-  return missing.length === 0 && !timedOut ? exitCodes.ok : timedOut ? exitCodes.timedOut : exitCodes.failed
 }
 
 function addBackupFlags(command: Command): Command {

@@ -10,7 +10,7 @@ import {
 import type * as issuer from '../../lib/platform/node/certificates.ts'
 import { type Space, spaceAt } from '../../lib/platform/node/free-space.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { createTokenKey } from '../../lib/platform/node/token-key.ts'
+import { createTokenKey, type TokenKey } from '../../lib/platform/node/token-key.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { BackendHost } from '../../store/index.ts'
 
@@ -32,14 +32,16 @@ export interface ClusterPlatform extends Platform {
 /** The X.509 library is slow to load, and most starts issue no certificate. */
 const loadIssuer = () => import('../../lib/platform/node/certificates.ts')
 
-export function createClusterPlatform(component: string): ClusterPlatform {
+/** `firstTokenKey` is what the first call of `createTokenKey` returns. */
+export function createClusterPlatform(component: string, firstTokenKey?: Promise<TokenKey>): ClusterPlatform {
+  const unusedKeys = firstTokenKey ? [firstTokenKey] : []
   return {
     ...createNodePlatform({ component, logLevel: 'silent' }),
     x509: {
       inspectCertificate,
       issuerCommonName,
       publicKeyIn,
-      createTokenKey,
+      createTokenKey: () => unusedKeys.pop() ?? createTokenKey(),
       createCa: async (options) => (await loadIssuer()).createCa(options),
       issueCertificate: async (authority, spec) => (await loadIssuer()).issueCertificate(authority, spec),
     },
