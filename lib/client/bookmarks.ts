@@ -8,22 +8,33 @@ import type { Transport } from './transport.ts'
 /** `WatchStream.requestBookmark` for the watch with this id. */
 export type RequestBookmark = (watchId: string) => Promise<number | undefined>
 
+/** Keeps the URL short. A controller-manager has a watch for each CRD. */
+const watchesPerRequestMax = 200
+
 export function bookmarkRequester(transport: Transport): RequestBookmark {
   const wanted = new Set<string>()
-  const request = coalesceReads<void, BookmarksResponse | undefined>(async () => {
-    const path = `${bookmarksPath}?watches=${[...wanted].join()}`
+  const request = coalesceReads<void, ReadonlyMap<string, number>>(async () => {
+    const ids = [...wanted]
     wanted.clear()
-    try {
-      return trusted(await transport.json({ method: 'GET', path }))
-    } catch (error) {
-      // A load balancer has chosen an older apiserver, or the client may not read this path.
-      if (error instanceof ApiError && [403, 404].includes(error.code)) return undefined
-      throw error
-    }
+    const responses: Promise<BookmarksResponse>[] = []
+    while (ids.length > 0) responses.push(send(transport, ids.splice(0, watchesPerRequestMax)))
+    const revisions = new Map<string, number>()
+    for (const { watches, revision } of await Promise.all(responses))
+      for (const id of watches) revisions.set(id, revision)
+    return revisions
   })
   return async (watchId) => {
     wanted.add(watchId)
-    const response = await request()
-    return response?.watches.includes(watchId) ? response.revision : undefined
+    return (await request()).get(watchId)
+  }
+}
+
+async function send(transport: Transport, ids: readonly string[]): Promise<BookmarksResponse> {
+  try {
+    return trusted(await transport.json({ method: 'GET', path: `${bookmarksPath}?watches=${ids.join()}` }))
+  } catch (error) {
+    // A load balancer has chosen an older apiserver, or the client may not read this path.
+    if (error instanceof ApiError && [403, 404].includes(error.code)) return { revision: 0, watches: [] }
+    throw error
   }
 }

@@ -43,7 +43,13 @@ export {
   objectKey,
   splitKey,
 } from './informer.ts'
-export { createInformers, type Informers, type InformerScope, type Syncing } from './informers.ts'
+export {
+  createInformers,
+  type DiscoveredInformer,
+  type Informers,
+  type InformerScope,
+  type Syncing,
+} from './informers.ts'
 export {
   formatKubeconfig,
   type FormatKubeconfigOptions,

@@ -6,6 +6,7 @@ import type { Persisted } from '../api/persisted.ts'
 import type { TaskGroup } from '../platform/async/tasks.ts'
 import type { ApiClient, ApiObject, ClientPlatform, CollectionOptions } from './api-client.ts'
 import {
+  type CacheSource,
   type InformerGroup,
   ReflectedCache,
   type SharedInformer,
@@ -15,7 +16,7 @@ import { trusted } from '../api/meta/json.ts'
 
 export interface InformerScope extends CollectionOptions {
   readonly namespace?: string | undefined
-  /** For a kind that an older apiserver neither serves nor grants access to. The cache is then empty. */
+  /** For a kind that an older apiserver neither serves nor grants access to. Nothing then waits for it. */
   readonly isOptional?: boolean
 }
 
@@ -25,6 +26,11 @@ export interface Informers {
    * called.
    */
   for<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): SharedInformer<Persisted<T>>
+  /**
+   * Returns an informer for the metadata of a kind that can change its version or disappear. It starts with
+   * `follow`, and the other methods here ignore it.
+   */
+  discovered(resource: Resource): DiscoveredInformer
   /** Starts all informers, including those created later. */
   start(): void
   /** Each started informer counts as not synced until it includes every write that preceded this call. */
@@ -33,8 +39,17 @@ export interface Informers {
   current(signal: AbortSignal): Promise<void>
   /** Resolves when `only`, or else all informers, have synced. @throws the signal's reason */
   waitForSync(signal?: AbortSignal, only?: ReadonlySet<Syncing>): Promise<void>
+  /** Like `waitForSync`, but does not wait for an informer whose list or watch has failed. */
+  waitForAttempt(signal: AbortSignal, only: ReadonlySet<Syncing>): Promise<void>
   /** Describes one of `only`, or else of all informers, whose lists or watches keep failing. */
   stall(only?: ReadonlySet<Syncing>, degree?: StallDegree): string | undefined
+}
+
+export interface DiscoveredInformer {
+  readonly informer: SharedInformer<Persisted<ApiObject>>
+  /** Lists and watches the kind in this version, instead of the former one. */
+  follow(resource: Resource, isAggregated: boolean): void
+  stop(): void
 }
 
 export type Syncing = Pick<SharedInformer<unknown>, 'hasSynced'>
@@ -47,7 +62,10 @@ export function createInformers(
 ): Informers {
   const byName = new Map<
     string,
-    Pick<ReflectedCache<ApiObject>, 'hasSynced' | 'sync' | 'catchUp' | 'stall' | 'current'>
+    Pick<
+      ReflectedCache<ApiObject>,
+      'hasSynced' | 'sync' | 'catchUp' | 'stall' | 'current' | 'isExcused' | 'state'
+    >
   >()
   const among = (only?: ReadonlySet<Syncing>) =>
     [...byName.values()].filter((each) => only?.has(each) ?? true)
@@ -75,6 +93,7 @@ export function createInformers(
       if (isStarted) informer.sync()
       return informer
     },
+    discovered: (resource) => discoveredInformer(group, client, resource),
     start: () => {
       if (isStarted) return
       isStarted = true
@@ -84,14 +103,42 @@ export function createInformers(
       if (isStarted) for (const informer of among()) informer.catchUp()
     },
     current: async (signal) => {
-      await Promise.all(among().map((each) => each.current(signal)))
+      const catchUps = among().map((each) =>
+        each.current(signal).catch((error: unknown) => {
+          if (!each.isExcused) throw error
+        }),
+      )
+      await Promise.all(catchUps)
     },
     stall: (only, degree) =>
       among(only)
         .map((each) => each.stall(degree))
         .find(Boolean),
+    waitForAttempt: (signal, only) =>
+      waitUntil(
+        () => among(only).every((each) => each.hasSynced() || !['loading', 'loaded'].includes(each.state())),
+        waiters,
+        signal,
+      ),
     waitForSync: (signal, only) =>
       waitUntil(() => among(only).every((each) => each.hasSynced()), waiters, signal),
+  }
+}
+
+function discoveredInformer(group: InformerGroup, client: ApiClient, first: Resource): DiscoveredInformer {
+  const selectors = { isMetadataOnly: true }
+  const sourceOf = (resource: Resource, isAggregated: boolean): CacheSource<Persisted<ApiObject>> => ({
+    name: scopeName(resource, selectors),
+    client: client.resource(resource),
+    selectors,
+    isAggregated,
+    resourceVersionOf: ({ metadata }) => metadata.resourceVersion,
+  })
+  const informer = new ReflectedCache(group, sourceOf(first, false))
+  return {
+    informer,
+    follow: (resource, isAggregated) => informer.follow(sourceOf(resource, isAggregated)),
+    stop: () => informer.stop(),
   }
 }
 

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { configMaps } from '../api/core/config-map.ts'
+import { forbidden, pageNotFound } from '../api/meta/status.ts'
 import { TaskGroup } from '../platform/async/tasks.ts'
 import { createInformers } from './informers.ts'
 import { type ApiBackend, clientOf } from './model/api-backend.ts'
@@ -126,3 +127,26 @@ t.test('a cache whose version has expired is listed again, however long that tak
   link.delayMs = 15_000
   t.equal(await world.settle(count()), 1)
 })
+
+for (const [state, error] of [
+  ['not served', pageNotFound()],
+  ['forbidden', forbidden(configMaps, '', 'no role')],
+] as const)
+  t.test(
+    `a kind that is ${state} is neither empty nor current, and nothing waits for it if it is optional`,
+    async (t) => {
+      const world = new TestWorld(1n)
+      const tasks = new TaskGroup((failure) => world.store.platform.fatal(failure))
+      const informers = createInformers(world.store.platform, world.api.client, tasks)
+      const informer = informers.for(configMaps, { isOptional: true })
+      world.api.readErrors.set('configmaps', error)
+      informers.start()
+      await world.run(100)
+      t.same([informer.state(), informer.hasSynced()], [state, true])
+      t.throws(() => informer.stale.list(), { code: 503 })
+      await Promise.all([t.rejects(informer.current(tasks.signal)), world.run(100)])
+      world.api.readErrors.clear()
+      await world.run(40_000)
+      t.same([informer.state(), informer.stale.list()], ['loaded', []])
+    },
+  )

@@ -5,7 +5,7 @@
  * current only for a reader that has just made it catch up. It takes the first of these ways that the
  * apiserver supports: a bookmark on the open watch, a new watch with `CatchUp`, or a new list.
  */
-import { ApiError, serviceUnavailable } from '../api/meta/status.ts'
+import { ApiError, isNotFound, serviceUnavailable } from '../api/meta/status.ts'
 import { assert, AssertionFailed, messageOf } from '../platform/assert.ts'
 import { DeadlineExceeded, type Timer } from '../platform/clock.ts'
 import { sometimes } from '../platform/instrumentation/coverage.ts'
@@ -20,7 +20,16 @@ import { compacting } from './compacting.ts'
 import { Cache, type CacheChange, type Informer, type InformerHandler } from './informer.ts'
 import { type ReflectorOptions, type ReflectorTarget, runReflector } from './reflector.ts'
 
+/**
+ * Only a `loaded` cache follows its collection. In any other state, it proves no absence. `failing` stands
+ * for every error but 403 and 404, and for a watch that is silent although a reader waits.
+ */
+export type CacheState = 'loading' | 'loaded' | 'not served' | 'forbidden' | 'failing'
+
 export interface SharedInformer<T> extends Pick<Informer<T>, 'hasSynced' | 'onChange'> {
+  state(): CacheState
+  /** Calls `listener` after each later change of the state. */
+  onStateChange(listener: () => void): void
   /**
    * Resolves when the cache includes every write that was acknowledged before this call. Only then does the
    * absence of an object prove anything. Concurrent callers share one request.
@@ -29,11 +38,14 @@ export interface SharedInformer<T> extends Pick<Informer<T>, 'hasSynced' | 'onCh
   current(signal: AbortSignal): Promise<Informer<T>>
   /**
    * The whole collection as it was at some time. A read before the first list fails an assertion, except in a
-   * handler, because the handlers of one informer begin while others still load.
+   * handler, because the handlers of one informer begin while others still load. If an optional kind is not
+   * served or is forbidden, such a read throws ApiError 503.
    */
   readonly stale: Informer<T>
   /** Like `stale`, but empty until the first list. It suits a reader that only uses what it finds. */
   readonly orEmpty: Informer<T>
+  /** If a reader has given up on its watch, the cache replaces that with a list when it next catches up. */
+  listIfSilent(): void
   /** Calls `recorder` for each later change. Returns a function that removes it. */
   record(recorder: (change: CacheChange<T>) => void): () => void
 }
@@ -58,7 +70,10 @@ const brokenFailuresMin = 5
 /** A watch that owes a bookmark, and is silent for this long, is opened again. */
 const bookmarkSilenceMs = 2000
 
-type Source<T> = Omit<ReflectorOptions<T>, 'target' | 'progress' | 'catchUpFrom'>
+export interface CacheSource<T> extends Omit<ReflectorOptions<T>, 'target' | 'progress' | 'catchUpFrom'> {
+  /** An extension server has the objects. It knows neither bookmarks on request nor `CatchUp`. */
+  readonly isAggregated?: boolean
+}
 
 /** The attempt to catch up that is in flight. */
 interface Attempt {
@@ -73,23 +88,30 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   readonly stale: Informer<T>
   readonly orEmpty: Informer<T>
   readonly #group: InformerGroup
-  readonly #source: Source<T>
+  #source: CacheSource<T>
+  #state: CacheState = 'loading'
+  readonly #stateListeners: (() => void)[] = []
   readonly #cache: Cache<T>
   readonly #progress: StallRecord
-  readonly #becomeCurrent = coalesceReads<void, void>(() => this.#attemptCatchUp())
+  readonly #sharedAttempt = coalesceReads<void, void>(() => this.#attemptCatchUp())
   #reflector: AbortController | undefined
   #watch: WatchStream<T> | undefined
   #attempt: Attempt | undefined
+  /** If false, the next reflector begins with a list. */
+  #canResume = false
   /** An attempt has timed out, and the cache has not caught up since. */
   #isSilent = false
+  /** The last attempt has timed out, and no reader has asked since. */
+  #hasJustTimedOut = false
   /** The calls of `catchUp` that have not finished. */
   #catchUpCount = 0
 
-  constructor(group: InformerGroup, source: Source<T>) {
+  constructor(group: InformerGroup, source: CacheSource<T>) {
     const { platform, tasks, onSynced } = group
     const { name } = source
     this.#group = group
     this.#source = source
+
     this.#progress = new StallRecord(platform.clock)
     this.#cache = new Cache<T>({
       onSynced,
@@ -101,6 +123,7 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     this.orEmpty = this.#viewOf(() => this.#cache)
     this.stale = this.#viewOf(() => {
       const isLoaded = this.#cache.resourceVersion() !== undefined
+      if (!isLoaded && this.isExcused) throw serviceUnavailable(`${name} is ${this.#state}`)
       assert(isLoaded || group.handlerDepth > 0, () => `the cache of ${name} is read before it is loaded`)
       return this.#cache
     })
@@ -112,7 +135,43 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   }
 
   hasSynced(): boolean {
-    return this.#catchUpCount === 0 && this.#cache.hasSynced()
+    return this.#catchUpCount === 0 && (this.#cache.hasSynced() || this.isExcused)
+  }
+
+  /** The kind is optional, and is not served or is forbidden. Nothing waits for such a cache. */
+  get isExcused(): boolean {
+    return this.#source.isOptional === true && ['not served', 'forbidden'].includes(this.#state)
+  }
+
+  listIfSilent(): void {
+    if (this.#isSilent) this.#canResume = false
+  }
+
+  state(): CacheState {
+    return this.#state
+  }
+
+  onStateChange(listener: () => void): void {
+    this.#stateListeners.push(listener)
+  }
+
+  /**
+   * Follows the same objects at another source, such as a new version of their CRD. The handlers get the
+   * differences when its list has arrived.
+   */
+  follow(source: CacheSource<T>): void {
+    this.#source = source
+    this.#canResume = false
+    this.#enter('loading')
+    this.#restart()
+  }
+
+  /** Ends the watch of a kind that has been removed. `follow` resumes it. */
+  stop(): void {
+    this.#reflector?.abort()
+    this.#watch = undefined
+    this.#attempt?.end(serviceUnavailable(`${this.#source.name} is not served`))
+    this.#enter('not served')
   }
 
   onChange(handler: InformerHandler<T>): () => void {
@@ -134,7 +193,7 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     this.#catchUpCount += 1
     this.#progress.succeeded()
     void this.#becomeCurrent()
-      .catch(() => this.sync())
+      .catch(() => (this.isExcused ? undefined : this.sync()))
       .then(() => {
         this.#catchUpCount -= 1
         this.#group.onSynced()
@@ -149,9 +208,16 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     return this.#isSilent ? `cannot update the cache of ${this.#source.name}: its watch is silent` : undefined
   }
 
+  #becomeCurrent(): Promise<void> {
+    this.#hasJustTimedOut = false
+    return this.#sharedAttempt()
+  }
+
   async #attemptCatchUp(): Promise<void> {
     const { signal } = this.#group.tasks
     signal.throwIfAborted()
+    // The readers that were queued behind a silent attempt do not wait for a second deadline.
+    if (this.#hasJustTimedOut) throw serviceUnavailable(this.stall() ?? `${this.#source.name} is silent`)
     const { promise, resolve: end } = deferred<unknown>()
     const attempt: Attempt = { end, timer: undefined, awaited: 'revision' }
     this.#attempt = attempt
@@ -165,7 +231,7 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   }
 
   async #askForBookmark(attempt: Attempt): Promise<void> {
-    const revision = await this.#watch?.requestBookmark?.()
+    const revision = this.#source.isAggregated ? undefined : await this.#watch?.requestBookmark?.()
     if (this.#attempt !== attempt || attempt.awaited === 'new watch') return
     sometimes('informer: a watch is opened again in order to catch up', revision === undefined)
     if (revision === undefined) return this.#restart()
@@ -189,6 +255,8 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     this.#whenSilent(attempt, deadlinesMs.request, () => {
       sometimes('informer: a reader gives up on a silent watch')
       this.#isSilent = true
+      this.#hasJustTimedOut = true
+      this.#enter('failing')
       attempt.end(new DeadlineExceeded('waiting for the watch', deadlinesMs.request))
       // A new watch marks when it has caught up, which ends the silence even if no reader waits by then.
       if (attempt.awaited !== 'new watch') this.#restart()
@@ -200,7 +268,16 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     const awaited = this.#attempt?.awaited
     const isReached = typeof awaited === 'number' && Number(this.#cache.resourceVersion()) >= awaited
     if (isReached || (hasCaughtUp && awaited === 'new watch')) this.#attempt?.end()
-    if (isReached || hasCaughtUp) this.#isSilent = false
+    if (!isReached && !hasCaughtUp) return
+    this.#isSilent = false
+    this.#enter('loaded')
+  }
+
+  #enter(state: CacheState): void {
+    if (state === this.#state) return
+    this.#state = state
+    for (const listener of this.#stateListeners) listener()
+    if (state !== 'loaded') this.#group.onSynced()
   }
 
   #restart(): void {
@@ -213,13 +290,13 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     this.#reflector?.abort()
     this.#reflector = new AbortController()
     const ending = this.#reflector.signal
-    const version = this.#cache.resourceVersion()
+    const canCatchUp = !this.#source.isAggregated && this.#canResume
     const options: ReflectorOptions<T> = {
       ...this.#source,
       client: this.#client(ending),
       target: this.#target(),
       progress: this.#progress,
-      catchUpFrom: Number(version) === 0 ? undefined : version,
+      catchUpFrom: canCatchUp ? this.#cache.resourceVersion() : undefined,
     }
     tasks.run(`reflector ${options.name}`, (signal) =>
       withAnySignal([signal, ending], (either) => runReflector(platform, options, either)),
@@ -238,6 +315,7 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
       watch: async (options) => {
         const stream = await watch(options)
         if (!ending.aborted) this.#watch = stream
+        if (!ending.aborted && !this.#isSilent) this.#enter('loaded')
         const cancel = (): void => {
           stream.cancel()
           if (this.#watch !== stream) return
@@ -253,6 +331,7 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   #target(): ReflectorTarget<T> {
     return {
       replace: (items, version) => {
+        this.#canResume = true
         this.#runningHandlers(() => this.#cache.replace(items, version))
         this.#noteProgress(true)
       },
@@ -260,7 +339,10 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
         this.#runningHandlers(() => this.#cache.apply(event))
         this.#noteProgress(event.type === 'BOOKMARK' && event.isInitialEventsEnd)
       },
-      fail: (error) => this.#attempt?.end(error),
+      fail: (error) => {
+        this.#enter(stateAfter(error))
+        this.#attempt?.end(error)
+      },
     }
   }
 
@@ -284,4 +366,9 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
       onChange: (handler) => this.onChange(handler),
     }
   }
+}
+
+function stateAfter(error: unknown): CacheState {
+  if (isNotFound(error)) return 'not served'
+  return error instanceof ApiError && error.code === 403 ? 'forbidden' : 'failing'
 }

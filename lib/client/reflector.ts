@@ -108,7 +108,7 @@ export async function runReflector<T>(
     } catch (error) {
       if (signal.aborted) return
       const fields = { resource: options.name, error: messageOf(error) }
-      if (isCatchingUp && error instanceof ApiError && error.code < 429) {
+      if (isCatchingUp && error instanceof ApiError && (error.code < 429 || error.code === 500)) {
         sometimes('reflector: a cache that cannot catch up is listed again')
         isCatchingUp = false
         resourceVersion = undefined
@@ -117,7 +117,7 @@ export async function runReflector<T>(
       if (resourceVersion === undefined && options.isOptional && isUnserved(error)) {
         progress.succeeded()
         platform.log.debug('the resource is not available', fields)
-        options.target.replace([], '0')
+        options.target.fail?.(error)
         await sleep(polling, error.code === 404 ? unservedRetryMs : backoff.nextMs(), signal).catch(() => {})
         continue
       }

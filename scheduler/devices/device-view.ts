@@ -24,9 +24,9 @@ export interface DeviceInformers {
 export function deviceInformers(informers: Informers): DeviceInformers {
   const scope = { isOptional: true }
   return {
-    claims: informers.for(resourceClaims, scope).stale,
-    slices: informers.for(resourceSlices, scope).stale,
-    classes: informers.for(deviceClasses, scope).stale,
+    claims: informers.for(resourceClaims, scope).orEmpty,
+    slices: informers.for(resourceSlices, scope).orEmpty,
+    classes: informers.for(deviceClasses, scope).orEmpty,
   }
 }
 
