@@ -237,8 +237,10 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
   if (isPodTerminal(pod) && !isFinished) return pod
   const own = new Set<string>([...ownConditions, ...(status.conditions ?? []).map(({ type }) => type)])
   const stored = pod.status?.conditions ?? []
-  // The kubelet adds PodScheduled if no scheduler has, as for a pod that was created with `nodeName`.
-  const isUnmarked = status.conditions && !stored.some(({ type }) => type === 'PodScheduled')
+  // The kubelet adds PodScheduled if no scheduler has, as for a pod that was created with `nodeName`. A pod
+  // that it has rejected has none, and must not gain one when the kubelet restarts.
+  const isUnmarked =
+    status.conditions && !isPodTerminal(pod) && !stored.some(({ type }) => type === 'PodScheduled')
   const others = stored
     .concat(isUnmarked ? { type: 'PodScheduled', status: 'True', lastTransitionTime: status.startTime } : [])
     .filter((condition) => !own.has(condition.type))
