@@ -18,7 +18,6 @@ import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../lib
 import type { ValidatingAdmissionPolicyStatus } from '../lib/api/types.ts'
 import { isDefined } from '../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
-import { ignoreNotFound } from './framework/errors.ts'
 
 /** The types of the policy's matched resources, where a schema is known. Pure. */
 export function typesOf(
@@ -71,10 +70,7 @@ export const admissionPolicyStatusController: Controller = {
   },
 }
 
-/** Confirms the CRD cache before the type check, because each generation is checked only once. */
 async function reconcile(context: ControllerContext, policy: ValidatingAdmissionPolicy): Promise<void> {
-  const definitions = context.read(customResourceDefinitions).list()
-  const resource = context.confirm()?.client.resource(validatingAdmissionPolicies)
-  const status = resource && policyStatus(policy, definitions)
-  if (status) await ignoreNotFound(resource.updateStatus({ ...policy, status }))
+  const status = policyStatus(policy, context.read(customResourceDefinitions).list())
+  if (status) await context.updateStatus(validatingAdmissionPolicies, { ...policy, status })
 }

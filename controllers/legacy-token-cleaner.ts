@@ -77,17 +77,12 @@ async function clean(context: ControllerContext): Promise<void> {
   if (!isTracked(context.read(configMaps, trackingScope).get(trackingMap.namespace, trackingMap.name), nowMs))
     return
   for (const secret of context.read(secrets, tokenSecrets).list()) {
-    const { name, namespace, uid, resourceVersion, annotations } = secret.metadata
+    const { namespace, resourceVersion, annotations } = secret.metadata
     const account = context.read(serviceAccounts).get(namespace, annotations?.[accountNameAnnotation] ?? '')
     const action = planToken({ secret, account, pods: context.read(podResource).list(namespace), nowMs })
-    const confirmed = action === 'keep' ? undefined : context.confirm()
-    if (!confirmed) continue
-    const labels = { [invalidSinceLabel]: context.now().slice(0, 10) }
-    const patch = { metadata: { uid, resourceVersion, labels } }
-    await unlessChanged(
-      action === 'mark'
-        ? confirmed.client.resource(secrets, namespace).patch(name, patch, { type: 'merge' })
-        : confirmed.delete(secrets, secret),
-    )
+    if (action === 'delete') await context.delete(secrets, secret)
+    if (action !== 'mark') continue
+    const metadata = { resourceVersion, labels: { [invalidSinceLabel]: context.now().slice(0, 10) } }
+    await unlessChanged(context.patch(secrets, secret, { metadata }, { type: 'merge' }))
   }
 }

@@ -19,15 +19,9 @@ import type { NamespaceCondition } from '../lib/api/types.ts'
 import { type ApiObject, listAll } from '../lib/client/index.ts'
 import { messageOf } from '../lib/platform/assert.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
-import type {
-  ConfirmedContext,
-  Controller,
-  ControllerContext,
-  ReconcileResult,
-} from './framework/controller.ts'
+import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { inBatches } from './framework/slow-start.ts'
 import { discoverStoredResources } from './framework/discovered-resources.ts'
-import { ignoreNotFound, unlessChanged } from './framework/errors.ts'
 import { existence } from './framework/reads.ts'
 
 export const namespaceFinalizer = 'kubernetes'
@@ -59,65 +53,54 @@ export function namespaceConditions(
       .join(', ')
   const contents = list(counts, (name, count) => `${name} has ${count} resource instances`)
   const holders = list(finalizers, (name, count) => `${name} in ${count} resource instances`)
+  const failed = `Discovery failed for some groups, ${unknown.length} failing`
   const wanted = [
-    discoveryCondition(unknown),
-    yes(
-      'NamespaceDeletionGroupVersionParsingFailure',
-      false,
-      'ParsedGroupVersions',
-      'All legacy kube types successfully parsed',
+    condition(
+      'NamespaceDeletionDiscoveryFailure',
+      ['ResourcesDiscovered', 'All resources successfully discovered'],
+      unknown.length > 0 && [
+        'DiscoveryFailed',
+        `${failed}: unable to retrieve the complete list of server APIs: ${unknown.join(', ')}`,
+      ],
     ),
-    failures.length > 0
-      ? yes(
-          'NamespaceDeletionContentFailure',
-          true,
-          'ContentDeletionFailed',
-          `Failed to delete all resource types, ${failures.length} remaining: ${failures.join(', ')}`,
-        )
-      : yes(
-          'NamespaceDeletionContentFailure',
-          false,
-          'ContentDeleted',
-          'All content successfully deleted, may be waiting on finalization',
-        ),
-    counts.size > 0
-      ? yes(
-          'NamespaceContentRemaining',
-          true,
-          'SomeResourcesRemain',
-          `Some resources are remaining: ${contents}`,
-        )
-      : yes('NamespaceContentRemaining', false, 'ContentRemoved', 'All content successfully removed'),
-    finalizers.size > 0
-      ? yes(
-          'NamespaceFinalizersRemaining',
-          true,
-          'SomeFinalizersRemain',
-          `Some content in the namespace has finalizers remaining: ${holders}`,
-        )
-      : yes(
-          'NamespaceFinalizersRemaining',
-          false,
-          'ContentHasNoFinalizers',
-          'All content-preserving finalizers finished',
-        ),
+    condition(
+      'NamespaceDeletionGroupVersionParsingFailure',
+      ['ParsedGroupVersions', 'All legacy kube types successfully parsed'],
+      false,
+    ),
+    condition(
+      'NamespaceDeletionContentFailure',
+      ['ContentDeleted', 'All content successfully deleted, may be waiting on finalization'],
+      failures.length > 0 && [
+        'ContentDeletionFailed',
+        `Failed to delete all resource types, ${failures.length} remaining: ${failures.join(', ')}`,
+      ],
+    ),
+    condition(
+      'NamespaceContentRemaining',
+      ['ContentRemoved', 'All content successfully removed'],
+      counts.size > 0 && ['SomeResourcesRemain', `Some resources are remaining: ${contents}`],
+    ),
+    condition(
+      'NamespaceFinalizersRemaining',
+      ['ContentHasNoFinalizers', 'All content-preserving finalizers finished'],
+      finalizers.size > 0 && [
+        'SomeFinalizersRemain',
+        `Some content in the namespace has finalizers remaining: ${holders}`,
+      ],
+    ),
   ]
   let conditions = namespace.status?.conditions ?? []
-  for (const condition of wanted) conditions = setCondition(conditions, condition, now)
+  for (const each of wanted) conditions = setCondition(conditions, each, now)
   return conditions
 }
 
-function discoveryCondition(unknown: readonly string[]): NamespaceCondition {
-  const type = 'NamespaceDeletionDiscoveryFailure'
-  if (unknown.length === 0)
-    return yes(type, false, 'ResourcesDiscovered', 'All resources successfully discovered')
-  const failed = `Discovery failed for some groups, ${unknown.length} failing: `
-  const text = `${failed}unable to retrieve the complete list of server APIs: ${unknown.join(', ')}`
-  return yes(type, true, 'DiscoveryFailed', text)
-}
+type Explanation = readonly [reason: string, message: string]
 
-function yes(type: string, isTrue: boolean, reason: string, message: string): NamespaceCondition {
-  return { type, status: isTrue ? 'True' : 'False', reason, message }
+/** A condition that is true while there is a `problem`. */
+function condition(type: string, usual: Explanation, problem: Explanation | false): NamespaceCondition {
+  const [reason, message] = problem || usual
+  return { type, status: problem ? 'True' : 'False', reason, message }
 }
 
 /** The deletable namespaced kinds, with one entry per stored collection. */
@@ -149,17 +132,16 @@ async function reconcile(context: ControllerContext, namespace: Namespace): Prom
   const { name, deletionTimestamp } = namespace.metadata
   // Pods take longest. This read queues the namespace as soon as one of them has gone.
   context.read(podResource).only(existence).list(name)
-  const confirmed = context.confirm()
-  if (!confirmed) return
-  const remains = await deleteContent(confirmed, name)
+  // The barrier comes first, or it would interrupt the lists of all kinds, and they would be repeated.
+  const remains = await context.irreversibly(() => deleteContent(context, name))
   const conditions = namespaceConditions(namespace, remains, context.now())
   let latest = namespace
   if (!deepEqual(conditions, namespace.status.conditions)) {
     const status = { ...namespace.status, phase: 'Terminating', conditions }
-    latest = await confirmed.client.resource(namespaces).updateStatus({ ...namespace, status })
+    latest = await context.updateStatus(namespaces, { ...namespace, status })
   }
   sometimes('namespace: content delays the deletion', isLeft(remains))
-  if (!isLeft(remains)) return finalize(confirmed, latest)
+  if (!isLeft(remains)) return finalize(context, latest)
   const waitedMs = context.nowMs() - (parseTime(deletionTimestamp) ?? 0)
   const requeueAfterMs = Math.min(Math.max(waitedMs / 4, retryMs.min), retryMs.max)
   const [api] = remains.unknown ?? []
@@ -171,7 +153,7 @@ function isLeft({ counts, failures, unknown = [] }: Remains): boolean {
 }
 
 /** Deletes all content, pods first, and counts what remains. */
-async function deleteContent(context: ConfirmedContext, namespace: string): Promise<Remains> {
+async function deleteContent(context: ControllerContext, namespace: string): Promise<Remains> {
   const remains = {
     counts: new Map<string, number>(),
     finalizers: new Map<string, number>(),
@@ -202,17 +184,17 @@ interface MutableRemains {
 }
 
 async function deleteCollection<T extends ApiObject>(
-  { client }: ConfirmedContext,
+  context: ControllerContext,
   resource: Resource<T>,
   namespace: string,
   remains: MutableRemains,
 ): Promise<void> {
-  const objects = client.resource(resource, namespace)
+  const objects = context.client.resource(resource, namespace)
   const label = `${resource.resource}.${resource.group}`
   try {
     const before = await objects.list({ limit: 1 })
     if (before.items.length === 0) return
-    await objects.deleteCollection({
+    await context.deleteCollection(resource, namespace, {
       propagationPolicy: 'Background',
       timeoutMs: collectionTimeoutMs,
     })
@@ -231,12 +213,9 @@ async function deleteCollection<T extends ApiObject>(
 }
 
 /** Removes the finalizer, after which the apiserver deletes the namespace. */
-async function finalize(context: ConfirmedContext, namespace: Namespace): Promise<void> {
+async function finalize(context: ControllerContext, namespace: Namespace): Promise<void> {
   const finalizers = (namespace.spec.finalizers ?? []).filter((finalizer) => finalizer !== namespaceFinalizer)
   const body = { ...namespace, spec: { ...namespace.spec, finalizers } }
-  const resource = context.client.resource(namespaces)
-  const finalized = await ignoreNotFound(
-    resource.updateSubresource(namespace.metadata.name, 'finalize', body),
-  )
-  if (finalized) await unlessChanged(context.delete(namespaces, trusted<Namespace>(finalized)))
+  const finalized = await context.updateSubresource(namespaces, 'finalize', body)
+  await context.delete(namespaces, trusted<Namespace>(finalized))
 }

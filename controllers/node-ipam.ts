@@ -7,9 +7,9 @@ import { nodes } from '../lib/api/core/node.ts'
 import { formatIpAddress, type IpBlock, parseIpBlock, sizeOfBlock } from '../lib/api/meta/ip-address.ts'
 import type { Node } from '../lib/api/persisted.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
+import { isConflict } from '../lib/api/meta/status.ts'
 import { isDefined } from '../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext, ControllerManagerConfig } from './framework/controller.ts'
-import { ignoreNotFound } from './framework/errors.ts'
 
 const maskSizes = { IPv4: { usual: 24, max: 32 }, IPv6: { usual: 64, max: 128 } } as const
 
@@ -88,9 +88,7 @@ async function assign(
 ): Promise<void> {
   const rangesOf = ({ spec }: Node) => spec.podCIDRs ?? spec.podCIDR ?? []
   const all = context.read(nodes).only(rangesOf).list()
-  const resource = context.confirm()?.client.resource(nodes)
-  if (!resource) return
-  const { name, uid, resourceVersion } = node.metadata
+  const { name, uid } = node.metadata
   for (const known of offered.keys())
     if (!all.some(({ metadata }) => metadata.uid === known)) offered.delete(known)
   sometimes('node ipam: a range is offered again after a failed write', offered.has(uid))
@@ -100,8 +98,11 @@ async function assign(
     context.recorder('cidrAllocator').event(node, 'Normal', 'CIDRNotAvailable', message)
     throw new Error(`no free range is left in ${context.config.clusterCidr} for node ${name}`)
   }
-  offered.set(uid, ranges)
-  const patch = { metadata: { uid, resourceVersion }, spec: { podCIDR: ranges[0], podCIDRs: ranges } }
-  await ignoreNotFound(resource.patch(name, patch, { type: 'merge' }))
-  offered.delete(uid)
+  try {
+    await context.setFields(nodes, node, { spec: { podCIDR: ranges[0], podCIDRs: ranges } })
+    offered.delete(uid)
+  } catch (error) {
+    if (!isConflict(error)) offered.set(uid, ranges)
+    throw error
+  }
 }

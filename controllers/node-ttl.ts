@@ -49,11 +49,10 @@ async function reconcile(context: ControllerContext): Promise<void> {
   memory.step = nextStep(memory.step, all.length)
   const seconds = String(steps[memory.step]?.seconds ?? 0)
   const outdated = all.filter((node) => annotationOf(node) !== seconds)
-  const resource = outdated.length > 0 ? context.confirm()?.client.resource(nodes) : undefined
-  if (!resource) return
+
   const patch = { metadata: { annotations: { [ttlAnnotation]: seconds } } }
-  const errors = await inBatches(outdated, ({ metadata }) =>
-    ignoreNotFound(resource.patch(metadata.name, patch, { type: 'strategic' })),
+  const errors = await inBatches(outdated, (node) =>
+    ignoreNotFound(context.patch(nodes, node, patch, { type: 'strategic' })),
   )
   throwIfFailed(errors[0])
 }

@@ -10,9 +10,9 @@ import { parseTime } from '../lib/api/meta/time.ts'
 import type { Pod } from '../lib/api/persisted.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import { compareTexts } from './framework/adoption.ts'
-import type { ConfirmedContext, Controller, ControllerContext } from './framework/controller.ts'
+import type { Controller, ControllerContext } from './framework/controller.ts'
 import { trackedGeneration, withDisruptionTarget } from './framework/disruption-target.ts'
-import { refusalOf, throwIfFailed, unlessChanged } from './framework/errors.ts'
+import { refusalOf, throwIfFailed } from './framework/errors.ts'
 import { isNodeReady, isOutOfService } from './framework/node-state.ts'
 
 const periodMs = 20_000
@@ -78,10 +78,8 @@ async function collect(context: ControllerContext): Promise<void> {
   const orphaned = new Set(plan.orphaned)
   let refusal: unknown
   for (const pod of new Set([...orphaned, ...plan.abandoned, ...plan.terminated])) {
-    const confirmed = context.confirm()
-    if (!confirmed) return
+    refusal = (await refusalOf(failAndDelete(context, pod, orphaned.has(pod)))) ?? refusal
     sometimes('pod collector: a node is confirmed missing', orphaned.has(pod))
-    refusal = (await refusalOf(unlessChanged(failAndDelete(confirmed, pod, orphaned.has(pod))))) ?? refusal
   }
   throwIfFailed(refusal)
 }
@@ -101,11 +99,10 @@ function findGoneNodes(context: ControllerContext, pods: readonly Pod[]): Readon
 }
 
 /** Force-deletes a pod. A non-terminal one is first marked Failed, so that its owner counts the failure. */
-async function failAndDelete(context: ConfirmedContext, pod: Pod, isOrphaned: boolean): Promise<void> {
+async function failAndDelete(context: ControllerContext, pod: Pod, isOrphaned: boolean): Promise<void> {
   const cause = { status: 'True', reason: 'DeletionByPodGC', message: 'PodGC: node no longer exists' }
-  const { status } = isOrphaned ? withDisruptionTarget(context, pod, cause) : pod
-  const failed = { ...status, phase: 'Failed', observedGeneration: trackedGeneration(context, pod) }
-  const resource = context.client.resource(podResource, pod.metadata.namespace)
-  const ended = isPodTerminal(pod) ? pod : await resource.updateStatus({ ...pod, status: failed })
-  await context.delete(podResource, ended, { gracePeriodSeconds: 0 })
+  const conditions = isOrphaned ? withDisruptionTarget(context, pod, cause) : pod.status.conditions
+  const status = { phase: 'Failed', conditions, observedGeneration: trackedGeneration(context, pod) }
+  const ended = isPodTerminal(pod) ? pod : await context.setFields(podResource, pod, { status })
+  if (ended) await context.delete(podResource, ended, { gracePeriodSeconds: 0 })
 }

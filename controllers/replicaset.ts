@@ -17,7 +17,7 @@ import type { Persisted, Pod, ReplicaSet } from '../lib/api/persisted.ts'
 import type { ReplicaSetCondition, ReplicaSetStatus } from '../lib/api/types.ts'
 import { messageOf } from '../lib/platform/assert.ts'
 import { addOwnerIndexes, adoptAndRelease, controllerIndex } from './framework/adoption.ts'
-import type { Reported } from './framework/clients.ts'
+import type { ReplicationController, Unsaved } from '../lib/api/persisted.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { throwIfFailed } from './framework/errors.ts'
 import {
@@ -99,8 +99,10 @@ function failureConditions(
   ]
 }
 
+type Replicated = Unsaved<ReplicaSet | ReplicationController>
+
 /** The differences between ReplicaSets and ReplicationControllers. */
-export interface ReplicaKind<O extends Reported> {
+export interface ReplicaKind<O extends Replicated> {
   /** Upstream's name of the controller. */
   readonly name: string
   /** Source of its events. */
@@ -111,7 +113,7 @@ export interface ReplicaKind<O extends Reported> {
 }
 
 /** Builds the controller for either kind. */
-export function replicaController<O extends Reported>(kind: ReplicaKind<O>): Controller {
+export function replicaController<O extends Replicated>(kind: ReplicaKind<O>): Controller {
   return {
     name: kind.name,
     start: (setup) => {
@@ -132,7 +134,7 @@ export const replicaSetController = replicaController({
   asReplicaSet: (set) => set,
 })
 
-async function reconcile<O extends Reported>(
+async function reconcile<O extends Replicated>(
   context: ControllerContext,
   kind: ReplicaKind<O>,
   object: Persisted<O>,
@@ -144,25 +146,23 @@ async function reconcile<O extends Reported>(
   const waitMs = action.type === 'none' ? undefined : uncertainWaitMs(context, object)
   let failure: unknown
   if (action.type !== 'none' && waitMs === undefined) {
-    const confirmed = context.confirm()
-    if (!confirmed) return
     const owner = { owner: object, component: kind.component }
     const pod = podFromTemplate(spec.template, object, kind.resource)
     failure =
       action.type === 'create'
-        ? await createPods(confirmed, owner, Array(action.count).fill(pod))
-        : await deletePods(confirmed, owner, action.pods)
+        ? await createPods(context, owner, Array(action.count).fill(pod))
+        : await deletePods(context, owner, action.pods)
   }
   const computed = replicaSetStatus(observed, failure, context.now())
   // Keep the conditions while waiting, because such a reconcile does not learn whether a failure is over.
-  const status = waitMs === undefined ? computed : { ...computed, conditions: stored.conditions }
-  if (!isSameStatus(status, stored)) await context.reportStatus(kind.resource, { ...object, status })
+  const status = waitMs === undefined ? computed : { ...computed, conditions: stored?.conditions }
+  if (!isSameStatus(status, stored)) await context.updateStatus(kind.resource, { ...object, status })
   throwIfFailed(failure)
   const { readyReplicas: ready, availableReplicas: available } = status
   return { requeueAfterMs: waitMs ?? untilAvailableMs(spec.minReadySeconds, { ready, available }) }
 }
 
-async function observe<O extends Reported>(
+async function observe<O extends Replicated>(
   context: ControllerContext,
   kind: ReplicaKind<O>,
   object: Persisted<O>,

@@ -9,7 +9,6 @@ import type { Secret, ServiceAccount } from '../lib/api/persisted.ts'
 import { keyOf } from '../lib/client/index.ts'
 import { accountTokenMethodOf, keyIdOf, signJwt } from '../lib/platform/cryptography/jwt.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
-import { unlessChanged } from './framework/errors.ts'
 
 export const tokenSecretType = 'kubernetes.io/service-account-token'
 export const tokenSecrets = { fieldSelector: `type=${tokenSecretType}` }
@@ -94,10 +93,8 @@ async function reconcile(context: ControllerContext, privateKey: string, secret:
     return signJwt(crypto, { method, privateKey, keyId: keyIdOf(crypto, publicKey) }, claims)
   }
   const action = planTokenSecret({ secret, account, rootCa: context.config.rootCa, sign })
-  // Confirm an update too, because a Secret with the token of a replaced account would be deleted.
-  const confirmed = action.type === 'none' ? undefined : context.confirm()
-  if (confirmed && action.type === 'update') await confirmed.publish(secrets, action.secret)
-  else if (confirmed) await unlessChanged(confirmed.delete(secrets, secret))
+  if (action.type === 'update') await context.update(secrets, action.secret)
+  if (action.type === 'delete') await context.delete(secrets, secret)
 }
 
 /** Takes a deleted token out of its account's `secrets`. The key is `namespace/secret/account`. */
@@ -107,5 +104,5 @@ async function removeReference(context: ControllerContext, key: string): Promise
   const account = context.read(serviceAccounts).get(namespace, accountName)
   if (!account?.secrets?.some(({ name }) => name === secretName)) return
   const next = { ...account, secrets: account.secrets.filter(({ name }) => name !== secretName) }
-  await context.confirm()?.publish(serviceAccounts, next)
+  await context.update(serviceAccounts, next)
 }

@@ -16,14 +16,9 @@ import type { Taint } from '../lib/api/types.ts'
 import { keyOf } from '../lib/client/index.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import { isDefined } from '../lib/platform/narrowing.ts'
-import type {
-  ConfirmedContext,
-  Controller,
-  ControllerContext,
-  ReconcileResult,
-} from './framework/controller.ts'
+import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { withDisruptionTarget } from './framework/disruption-target.ts'
-import { throwIfFailed, unlessChanged } from './framework/errors.ts'
+import { throwIfFailed } from './framework/errors.ts'
 import { nodeNameIndex, watchPodsByNode } from './framework/pods-by-node.ts'
 import { inBatches } from './framework/slow-start.ts'
 
@@ -146,13 +141,11 @@ async function reconcile(
   sometimes('taint eviction: a toleration delays an eviction', later.length > 0)
   memory.pending = new Map(later.map(([pod]) => [uidOf(pod), pod]))
   const due = [...timesMs].filter(([, atMs]) => atMs <= nowMs).map(([pod]) => pod)
-  const confirmed = due.length > 0 ? context.confirm() : undefined
-  if (confirmed) {
-    const errors = await inBatches(due, async (pod) => {
-      if (await evictPod(confirmed, pod, taintManager)) memory.evicted.add(uidOf(pod))
-    })
-    throwIfFailed(errors[0])
-  }
+  const errors = await inBatches(due, async (pod) => {
+    await evictPod(context, pod, taintManager)
+    memory.evicted.add(uidOf(pod))
+  })
+  throwIfFailed(errors[0])
   if (later.length > 0)
     return { requeueAfterMs: Math.min(...later.map(([, atMs]) => atMs)) - context.nowMs() }
 }
@@ -162,27 +155,23 @@ function reportCancellation(context: ControllerContext, pod: Pod): void {
   context.recorder(controllerName).event(pod, 'Normal', 'TaintManagerEviction', message)
 }
 
-/**
- * The third argument holds the names by which upstream's events and conditions call the controller. Returns
- * false if the pod has changed or gone since it was read.
- */
+/** The third argument holds the names by which upstream's events and conditions call the controller. */
 export async function evictPod(
-  context: ConfirmedContext,
+  context: ControllerContext,
   pod: Pod,
   { manager, component, label }: Readonly<Record<'manager' | 'component' | 'label', string>>,
-): Promise<boolean> {
+): Promise<void> {
   const { name, namespace, deletionTimestamp } = pod.metadata
   const reason = `DeletionBy${manager}`
   // An earlier leader has already evicted the pod.
-  if (deletionTimestamp && findCondition(pod.status.conditions, 'DisruptionTarget')?.reason === reason)
-    return true
+  if (deletionTimestamp && findCondition(pod.status.conditions, 'DisruptionTarget')?.reason === reason) return
   const message = `Marking for deletion Pod ${namespace}/${name}`
   context.recorder(component).event(pod, 'Normal', `${manager}Eviction`, message)
-  const marked = withDisruptionTarget(context, pod, {
+  const conditions = withDisruptionTarget(context, pod, {
     status: 'True',
     reason,
     message: `${label}: deleting due to NoExecute taint`,
   })
-  const written = context.client.resource(podResource, namespace).updateStatus(marked)
-  return unlessChanged(written.then((latest) => context.delete(podResource, latest)))
+  const marked = await context.setFields(podResource, pod, { status: { conditions } })
+  if (marked) await context.delete(podResource, marked)
 }

@@ -6,7 +6,6 @@ import { jobs } from '../lib/api/batch/job.ts'
 import { parseTime } from '../lib/api/meta/time.ts'
 import type { Job } from '../lib/api/persisted.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
-import { unlessChanged } from './framework/errors.ts'
 
 /** When the Job expires; undefined if it has no TTL or has not finished. Pure. */
 export function expiryMs(job: Job): number | undefined {
@@ -31,6 +30,5 @@ export const ttlAfterFinishedController: Controller = {
 async function reconcile(context: ControllerContext, job: Job): Promise<ReconcileResult | void> {
   const leftMs = (expiryMs(job) ?? Infinity) - context.nowMs()
   if (leftMs > 0) return { requeueAfterMs: leftMs }
-  const confirmed = context.confirm()
-  if (confirmed) await unlessChanged(confirmed.delete(jobs, job, { propagationPolicy: 'Foreground' }))
+  await context.delete(jobs, job, { propagationPolicy: 'Foreground' })
 }

@@ -40,6 +40,12 @@ export const ownRules: Readonly<Record<string, readonly PolicyRule[]>> = {
     rule('create delete get list update watch', storage, 'csistoragecapacities'),
   ],
   'system:controller:pod-garbage-collector': [rule('update', '', 'pods/status')],
+  // These remove their finalizer with a patch, which also succeeds on an object that keeps changing.
+  'system:controller:pv-protection-controller': [rule('patch', '', 'persistentvolumes')],
+  'system:controller:pvc-protection-controller': [rule('patch', '', 'persistentvolumeclaims')],
+  'system:controller:volumeattributesclass-protection-controller': [
+    rule('patch', storage, 'volumeattributesclasses'),
+  ],
   'system:controller:resourcequota-controller': [rule('get', '', 'resourcequotas')],
   // Upstream, the apiserver writes IPAddresses.
   'system:controller:service-cidrs-controller': [rule('create delete', 'networking.k8s.io', 'ipaddresses')],

@@ -12,12 +12,7 @@ import type { HorizontalPodAutoscaler, Named, Pod } from '../../lib/api/persiste
 import type { HorizontalPodAutoscalerStatus, MetricSpec, Scale } from '../../lib/api/types.ts'
 import { keyOf, splitKey } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type {
-  ConfirmedContext,
-  Controller,
-  ControllerContext,
-  ReconcileResult,
-} from '../framework/controller.ts'
+import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound, refusalOf } from '../framework/errors.ts'
 import { nothing } from '../framework/reads.ts'
 import { findResource } from '../framework/resource-lookup.ts'
@@ -64,8 +59,8 @@ interface SyncContext {
 async function reconcile(syncContext: SyncContext): Promise<ReconcileResult> {
   const { context, autoscaler } = syncContext
   const status = await follow(syncContext)
-  if (status && !deepEqual(status, autoscaler.status)) {
-    const written = context.reportStatus(horizontalPodAutoscalers, { ...autoscaler, status })
+  if (!deepEqual(status, autoscaler.status)) {
+    const written = context.updateStatus(horizontalPodAutoscalers, { ...autoscaler, status })
     const refusal = await refusalOf(ignoreNotFound(written))
     if (refusal)
       context.recorder(component).event(autoscaler, 'Warning', 'FailedUpdateStatus', messageOf(refusal))
@@ -73,11 +68,8 @@ async function reconcile(syncContext: SyncContext): Promise<ReconcileResult> {
   return { requeueAfterMs: syncPeriodMs }
 }
 
-/**
- * Rescales the target if necessary and returns the status. Failures become conditions and events. Returns
- * undefined if a rescale is not confirmed.
- */
-async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscalerStatus | undefined> {
+/** Rescales the target if necessary and returns the status. Failures become conditions and events. */
+async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscalerStatus> {
   const { context, selectors, autoscaler } = syncContext
   const target = await readTarget(syncContext)
   if ('failure' in target) return withoutScale(syncContext, target.failure)
@@ -100,14 +92,11 @@ async function follow(syncContext: SyncContext): Promise<HorizontalPodAutoscaler
     context.signal.throwIfAborted()
   }
   const plan = planAutoscaler({ autoscaler, scale: size, pods, readings, history, nowMs: context.nowMs() })
-  const confirmed = plan.rescale && context.confirm()
-  if (plan.rescale && !confirmed) return undefined
+
   const recorder = context.recorder(component)
   for (const { type, reason, message } of plan.events) recorder.event(autoscaler, type, reason, message)
   memory.history = plan.history
-  return confirmed && plan.rescale
-    ? rescale(confirmed, autoscaler, target, { plan, rescale: plan.rescale })
-    : plan.status
+  return plan.rescale ? rescale(context, autoscaler, target, { plan, rescale: plan.rescale }) : plan.status
 }
 
 interface Target {
@@ -216,7 +205,7 @@ function podsReading(readings: Awaited<ReturnType<typeof readResourceMetric>>): 
 
 /** Updates the scale and returns the resulting status. */
 async function rescale(
-  context: ConfirmedContext,
+  context: ControllerContext,
   autoscaler: HorizontalPodAutoscaler,
   { resource, scale }: Target,
   { plan, rescale: wanted }: { plan: AutoscalerPlan; rescale: { replicas: number; reason: string } },
@@ -226,10 +215,9 @@ async function rescale(
   const recorder = context.recorder(component)
   const size = `New size: ${replicas}; reason: ${reason}`
   const from = scale.spec?.replicas ?? 0
-  const scales = context.client.resource(resource, autoscaler.metadata.namespace)
   try {
     const next = { ...scale, spec: { ...scale.spec, replicas } }
-    await scales.updateSubresource(scale.metadata.name, 'scale', next)
+    await context.updateSubresource(resource, 'scale', next)
   } catch (error) {
     if (context.signal.aborted) throw error
     recorder.event(autoscaler, 'Warning', 'FailedRescale', `${size}; error: ${messageOf(error)}`)

@@ -10,6 +10,7 @@ import { runs } from '../../lib/platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 import { decide, emptyHistory, type ScaleHistory, withChange } from './behavior.ts'
 import { planAutoscaler } from './plan.ts'
+import { replicasByShare } from './replicas.ts'
 import type { Reading } from './proposal.ts'
 
 const nowMs = epochMs + 3_600_000
@@ -235,5 +236,11 @@ t.test('the scale stays within bounds and never moves away from the recommendati
     }),
     { numRuns: runs(200) },
   )
+  t.end()
+})
+
+t.test('within the tolerance, the surge of a rollout does not become the new size', (t) => {
+  const scaled = { pods: [], currentReplicas: 10, tolerance: { up: 0.1, down: 0.1 }, nowMs: 0 }
+  t.equal(replicasByShare(scaled, { milli: 100_000n, targetMilli: 10_000n, statusReplicas: 11 }).replicas, 10)
   t.end()
 })

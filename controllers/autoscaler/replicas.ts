@@ -225,9 +225,12 @@ export function replicasByValue(
   return Math.ceil(ratio * ready.length)
 }
 
-/** For an `averageValue` target of an Object or External metric. */
+/**
+ * For an `averageValue` target of an Object or External metric. Within the tolerance it keeps
+ * `spec.replicas`. Kubernetes takes `status.replicas`, and so makes the surge of a rollout permanent.
+ */
 export function replicasByShare(
-  { tolerance }: ScaledPods,
+  { currentReplicas, tolerance }: ScaledPods,
   metric: {
     readonly milli: bigint
     readonly targetMilli: bigint
@@ -238,7 +241,7 @@ export function replicasByShare(
   const { milli, targetMilli, statusReplicas } = metric
   const ratio = Number(milli) / (Number(targetMilli) * statusReplicas)
   const replicas = isWithin(ratio, tolerance)
-    ? statusReplicas
+    ? currentReplicas
     : Math.ceil(Number(milli) / Number(targetMilli))
   const averageMilli = statusReplicas === 0 ? milli : BigInt(Math.ceil(Number(milli) / statusReplicas))
   return { replicas, averageMilli }

@@ -5,7 +5,6 @@
 import { secrets } from '../../lib/api/core/secret.ts'
 import type { Secret } from '../../lib/api/persisted.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { unlessChanged } from '../framework/errors.ts'
 import { tokenEndMs, tokenScope } from './token.ts'
 
 /** Delays are capped at a day, because the clock can change and timers have a maximum. */
@@ -22,6 +21,5 @@ async function reconcile(context: ControllerContext, secret: Secret): Promise<Re
   const endMs = tokenEndMs(secret)
   if (endMs === undefined) return
   if (endMs > context.nowMs()) return { requeueAfterMs: Math.min(endMs - context.nowMs(), waitMsMax) }
-  const confirmed = context.confirm()
-  if (confirmed) await unlessChanged(confirmed.delete(secrets, secret))
+  await context.delete(secrets, secret)
 }

@@ -8,8 +8,7 @@ import { parseCertificateRequest } from '../../lib/api/certificates/certificate-
 import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
 import { DerError } from '../../lib/platform/encoding/der.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
-import type { ConfirmedContext, Controller, ControllerContext } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
+import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { kubeletClientProblem, kubeletClientSigner } from './signers.ts'
 
 /** A permission that allows auto-approval: `create` on this subresource. */
@@ -50,8 +49,7 @@ export const certificateApprovingController: Controller = {
 
 async function reconcile(context: ControllerContext, request: CertificateSigningRequest): Promise<void> {
   for (const rule of approvalRules(request)) {
-    const confirmed = context.confirm()
-    if (!confirmed || !(await isAllowed(confirmed, request, rule))) continue
+    if (!(await isAllowed(context, request, rule))) continue
     const approved = {
       type: 'Approved',
       status: 'True',
@@ -60,18 +58,17 @@ async function reconcile(context: ControllerContext, request: CertificateSigning
     }
     const conditions = [...(request.status.conditions ?? []), approved]
     const next = { ...request, status: { ...request.status, conditions } }
-    const resource = confirmed.client.resource(certificateSigningRequests)
-    await ignoreNotFound(resource.updateSubresource(request.metadata.name, 'approval', next))
+    await context.updateSubresource(certificateSigningRequests, 'approval', next)
     return
   }
 }
 
 async function isAllowed(
-  { client }: ConfirmedContext,
+  context: ControllerContext,
   { spec }: CertificateSigningRequest,
   { subresource }: ApprovalRule,
 ): Promise<boolean> {
-  const review = await client.resource(subjectAccessReviews).create({
+  const review = await context.create(subjectAccessReviews, {
     apiVersion: 'authorization.k8s.io/v1',
     kind: 'SubjectAccessReview',
     metadata: {},

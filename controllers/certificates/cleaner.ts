@@ -7,7 +7,6 @@ import { certificateExpiryMs } from '../../lib/api/certificates/certificate.ts'
 import { parseTime } from '../../lib/api/meta/time.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { unlessChanged } from '../framework/errors.ts'
 
 const hourMs = 3_600_000
 const pendingMsMax = 24 * hourMs
@@ -35,8 +34,6 @@ export const certificateCleanerController: Controller = {
 }
 
 async function clean(context: ControllerContext): Promise<void> {
-  for (const request of context.read(certificateSigningRequests).list()) {
-    const confirmed = isOver(request, context.nowMs()) ? context.confirm() : undefined
-    if (confirmed) await unlessChanged(confirmed.delete(certificateSigningRequests, request))
-  }
+  for (const request of context.read(certificateSigningRequests).list())
+    if (isOver(request, context.nowMs())) await context.delete(certificateSigningRequests, request)
 }

@@ -10,7 +10,6 @@ import { DerError } from '../../lib/platform/encoding/der.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
 import type { CertificateSigner, CertificateOptions } from '../../lib/platform/crypto.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
 import { isOwnSigner, signerProblem } from './signers.ts'
 
 /** The default `--cluster-signing-duration`. A CSR may request less. */
@@ -84,13 +83,15 @@ async function reconcile(
   const durationMs = context.config.certificateDurationMs ?? signingDurationMsDefault
   const plan = planSigning(request, { nowMs: context.nowMs(), durationMs })
   if (plan.type === 'none') return
-  const resource = context.confirm()?.client.resource(certificateSigningRequests)
-  if (!resource) return
+
   const status =
     plan.type === 'refuse'
       ? withFailure(request, plan.message, context.now())
-      : { ...request.status, certificate: btoa(await signer.sign(plan.requested)) }
-  await ignoreNotFound(resource.updateStatus({ ...request, status }))
+      : {
+          ...request.status,
+          certificate: btoa(await context.irreversibly(() => signer.sign(plan.requested))),
+        }
+  await context.updateStatus(certificateSigningRequests, { ...request, status })
 }
 
 function withFailure({ status }: CertificateSigningRequest, message: string, now: string) {

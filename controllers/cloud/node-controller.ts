@@ -8,7 +8,6 @@ import { nodes } from '../../lib/api/core/node.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import type { NodeAddress } from '../../lib/api/types.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { unlessChanged } from '../framework/errors.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 import type { InstanceMetadata, Instances } from './provider.ts'
 
@@ -32,11 +31,10 @@ export function cloudNodeLifecycleController(instances: Instances): Controller {
   const name = 'cloud-node-lifecycle-controller'
   const deleteMissing = async (context: ControllerContext): Promise<void> => {
     for (const node of context.read(nodes).list()) {
-      const confirmed = isNodeReady(node) || (await instances.exists(node)) ? undefined : context.confirm()
-      if (!confirmed) continue
+      if (isNodeReady(node) || (await instances.exists(node))) continue
       const message = `Deleting node ${node.metadata.name} because it does not exist in the cloud provider`
       context.recorder(name).event(node, 'Normal', 'DeletingNode', message)
-      await unlessChanged(confirmed.delete(nodes, node))
+      await context.delete(nodes, node)
     }
   }
   return {
@@ -49,7 +47,10 @@ export function cloudNodeLifecycleController(instances: Instances): Controller {
 }
 
 /** The instance's metadata as a merge patch for the Node. Pure. */
-export function initializationPatch(node: Node, metadata: InstanceMetadata): object {
+export function initializationPatch(
+  node: Node,
+  metadata: InstanceMetadata,
+): { metadata: object; spec: object } {
   const { providerId, instanceType, zone, region } = metadata
   const labels = {
     ...(instanceType === undefined ? {} : { 'node.kubernetes.io/instance-type': instanceType }),
@@ -66,23 +67,19 @@ function isNew({ spec }: Node): boolean {
 
 async function initialize(context: ControllerContext, instances: Instances, node: Node): Promise<void> {
   const metadata = await instances.metadata(node)
-  const client = metadata && context.confirm()?.client.resource(nodes)
-  if (!client) return
-  const { name, resourceVersion } = node.metadata
+  if (!metadata) return
   const patch = initializationPatch(node, metadata)
-  await client.patch(name, { ...patch, ...withResourceVersion(patch, resourceVersion) }, { type: 'merge' })
-  if (!hasAddresses(node, metadata.addresses))
-    await client.patch(
-      name,
-      { status: { addresses: metadata.addresses } },
-      { type: 'merge', subresource: 'status' },
-    )
-}
-
-/** The patch replaces all taints, so it must conflict if the Node has changed. */
-function withResourceVersion(patch: object, resourceVersion: string | undefined): object {
-  const metadata = 'metadata' in patch && typeof patch.metadata === 'object' ? patch.metadata : {}
-  return { metadata: { ...metadata, resourceVersion } }
+  // The patch replaces all taints, so it must conflict if the Node has changed.
+  const { resourceVersion } = node.metadata
+  await context.patch(
+    nodes,
+    node,
+    { ...patch, metadata: { ...patch.metadata, resourceVersion } },
+    { type: 'merge' },
+  )
+  if (hasAddresses(node, metadata.addresses)) return
+  const status = { addresses: metadata.addresses }
+  await context.patch(nodes, node, { status }, { type: 'merge', subresource: 'status' })
 }
 
 function hasAddresses({ status }: Node, wanted: readonly NodeAddress[]): boolean {

@@ -37,12 +37,12 @@ async function reconcile(
   const present = new Set((await routes.list()).map(keyOf))
   const wanted = context.read(nodes).only(routesOf).list().flatMap(routesOf)
   const missing = wanted.filter((route) => !present.has(keyOf(route)))
-  if (gone.size + missing.length === 0 || !context.confirm()) return
+
   for (const [key, route] of [...gone]) {
-    if (!wanted.some((other) => keyOf(other) === key)) await routes.delete(route)
+    if (!wanted.some((other) => keyOf(other) === key)) await context.irreversibly(() => routes.delete(route))
     gone.delete(key)
   }
-  for (const route of missing) await routes.create(route)
+  for (const route of missing) await context.irreversibly(() => routes.create(route))
 }
 
 /** One route per IP family that both the node and its pods have. Pure. */

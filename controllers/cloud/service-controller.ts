@@ -13,7 +13,7 @@ import { isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import type { Node, Service } from '../../lib/api/persisted.ts'
 import type { LoadBalancerStatus } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ConfirmedContext, Controller, ControllerContext } from '../framework/controller.ts'
+import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 import { nothing } from '../framework/reads.ts'
 import type { LoadBalancers } from './provider.ts'
@@ -79,22 +79,27 @@ async function reconcile(
 ): Promise<void> {
   const isWanted = wantsLoadBalancer(service)
   const chosen = isWanted ? balancedNodes(context.read(nodes).only(balancingFacts).list(), service) : []
-  const confirmed = context.confirm()
-  if (!confirmed) return
+
   const report = (type: 'Normal' | 'Warning', reason: string, message: string): void =>
     context.recorder('service-controller').event(service, type, reason, message)
   try {
     if (isWanted) {
       const isNew = !isOurs(service)
       if (isNew) report('Normal', 'EnsuringLoadBalancer', 'Ensuring load balancer')
-      const held = isNew ? await writeFinalizers(confirmed, service, [cleanupFinalizer]) : service
+      const finalizers = [...(service.metadata.finalizers ?? []), cleanupFinalizer]
+      const held = isNew ? await context.setFields(services, service, { metadata: { finalizers } }) : service
+      if (!held) return
       const all = context.read(services).only(nothing).list()
-      await writeStatus(confirmed, held, await loadBalancers.ensure(service, chosen, all))
+      await writeStatus(
+        context,
+        held,
+        await context.irreversibly(() => loadBalancers.ensure(service, chosen, all)),
+      )
       if (isNew) report('Normal', 'EnsuredLoadBalancer', 'Ensured load balancer')
     } else {
       report('Normal', 'DeletingLoadBalancer', 'Deleting load balancer')
-      await loadBalancers.ensureDeleted(service)
-      await writeFinalizers(confirmed, await writeStatus(confirmed, service, {}), [])
+      await context.irreversibly(() => loadBalancers.ensureDeleted(service))
+      await context.removeFinalizer(services, await writeStatus(context, service, {}), cleanupFinalizer)
       report('Normal', 'DeletedLoadBalancer', 'Deleted load balancer')
     }
   } catch (error) {
@@ -105,28 +110,11 @@ async function reconcile(
 }
 
 async function writeStatus(
-  { client }: ConfirmedContext,
+  context: ControllerContext,
   service: Service,
   { ingress }: LoadBalancerStatus,
 ): Promise<Service> {
-  const { namespace, name, uid } = service.metadata
   if (deepEqual(service.status.loadBalancer?.ingress ?? [], ingress ?? [])) return service
-  const patch = { metadata: { uid }, status: { loadBalancer: { ingress: ingress ?? null } } }
-  return client.resource(services, namespace).patch(name, patch, { type: 'merge', subresource: 'status' })
-}
-
-/** Conditional on the resourceVersion, because other controllers also edit the list. */
-function writeFinalizers(
-  { client }: ConfirmedContext,
-  { metadata }: Service,
-  own: readonly string[],
-): Promise<Service> {
-  const { namespace, name, resourceVersion } = metadata
-  const finalizers = [
-    ...(metadata.finalizers ?? []).filter((finalizer) => finalizer !== cleanupFinalizer),
-    ...own,
-  ]
-  return client
-    .resource(services, namespace)
-    .patch(name, { metadata: { resourceVersion, finalizers } }, { type: 'merge' })
+  const patch = { status: { loadBalancer: { ingress: ingress ?? null } } }
+  return context.patch(services, service, patch, { type: 'merge', subresource: 'status' })
 }

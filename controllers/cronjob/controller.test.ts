@@ -1,6 +1,7 @@
 import t from 'tap'
 import { cronJobs } from '../../lib/api/batch/cron-job.ts'
 import { jobs } from '../../lib/api/batch/job.ts'
+import { formatTime } from '../../lib/api/meta/time.ts'
 import type { CronJob } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 
@@ -76,3 +77,38 @@ for (const end of ['finishes', 'is deleted'])
     await world.run(120_000)
     t.equal(others().length, 1)
   })
+
+for (const isLeaderReplaced of [false, true])
+  t.test(
+    `a time before the edit of a schedule is not due${isLeaderReplaced ? ', for a new leader either' : ''}`,
+    async (t) => {
+      const world = await ClusterWorld.start(1n, { controllers: ['cronjob-controller'], nodes: 0 })
+      const { api } = world
+      const minuteOf = (afterMinutes: number) =>
+        new Date(world.store.platform.clock.wallMs() + afterMinutes * 60_000).getUTCMinutes()
+      const edit = (schedule: string, labels = {}) => {
+        const time = formatTime(world.store.platform.clock.wallMs())
+        const managedFields = [{ manager: 'user', time, fieldsV1: { 'f:spec': { 'f:schedule': {} } } }]
+        api.change(cronJobs, 'default', 'cj', (known) => ({
+          ...known,
+          metadata: { ...known.metadata, labels, managedFields },
+          spec: { jobTemplate: {}, ...known.spec, schedule },
+        }))
+      }
+      api.set(cronJobs, minutely)
+      const edited = `${minuteOf(2)},${minuteOf(5)} * * * *`
+      edit(`${minuteOf(1)} * * * *`)
+      await world.run(180_000)
+      edit(edited)
+      await world.run(5000)
+      if (isLeaderReplaced) {
+        for (const manager of [...world.managers]) world.killManager(manager)
+        await world.startManager('c2')
+      }
+      edit(edited, { a: 'b' })
+      await world.run(30_000)
+      t.equal(api.all(jobs).length, 1)
+      await world.run(90_000)
+      t.equal(api.all(jobs).length, 2)
+    },
+  )

@@ -14,15 +14,11 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { addOwnerIndexes, controllerIndex } from '../framework/adoption.ts'
-import type {
-  ConfirmedContext,
-  Controller,
-  ControllerContext,
-  ReconcileResult,
-} from '../framework/controller.ts'
-import { ignoreNotFound, refusalOf, throwIfFailed } from '../framework/errors.ts'
+import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import { refusalOf, throwIfFailed } from '../framework/errors.ts'
 import { isSameStatus } from '../framework/status.ts'
 import { completionEvent, type CronEvent, type CronJobPlan, isJobFinished, planCronJob } from './plan.ts'
+import { rescheduledAtMs } from './rescheduling.ts'
 
 const component = 'cronjob-controller'
 
@@ -33,8 +29,6 @@ export const cronJobController: Controller = {
     setup.reconcileEach(cronJobs, { name: 'cronjob', reconcile })
   },
 }
-
-const noSchedule = (): { schedule?: string } => ({})
 
 async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<ReconcileResult | void> {
   const { uid, namespace } = cronJob.metadata
@@ -49,31 +43,20 @@ async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<
     })
     .filter(isDefined)
   const owned = jobs.byIndex(controllerIndex, uid)
-  const memory = context.memory(noSchedule)
-  const schedule = `${cronJob.spec.schedule} ${cronJob.spec.timeZone}`
-  const isRescheduled = (memory.schedule ?? schedule) !== schedule
+  const rescheduledMs = await rescheduledAtMs(context, cronJob)
   const plan = planCronJob({
     cronJob,
     jobs: owned,
     missing: new Set(missing),
-    isRescheduled,
+    rescheduledMs,
     nowMs: context.nowMs(),
   })
-  if (!isQuiet(plan, cronJob)) {
-    const confirmed = context.confirm()
-    if (!confirmed) return
-    await execute(confirmed, cronJob, plan)
-  }
-  memory.schedule = schedule
+  await execute(context, cronJob, plan)
   return { requeueAfterMs: plan.requeueAfterMs }
 }
 
-function isQuiet({ status, events, run, forget }: CronJobPlan, { status: known }: CronJob): boolean {
-  return events.length + forget.length === 0 && run === undefined && isSameStatus(status, known)
-}
-
 async function execute(
-  context: ConfirmedContext,
+  context: ControllerContext,
   cronJob: CronJob,
   { status, ...plan }: CronJobPlan,
 ): Promise<void> {
@@ -98,16 +81,13 @@ async function execute(
     if (failure && wasActive) record(completionEvent(job))
     refusal ??= failure
   }
-  if (!isSameStatus(next, cronJob.status))
-    await ignoreNotFound(
-      context.client.resource(cronJobs, namespace).updateStatus({ ...cronJob, status: next }),
-    )
+  if (!isSameStatus(next, cronJob.status)) await context.updateStatus(cronJobs, { ...cronJob, status: next })
   throwIfFailed(refusal)
 }
 
 /** Creates the Job for a run and returns the updated status. */
 async function start(
-  context: ConfirmedContext,
+  context: ControllerContext,
   cronJob: CronJob,
   status: CronJobStatus,
   { job, scheduledMs }: NonNullable<CronJobPlan['run']>,
@@ -123,7 +103,7 @@ async function start(
 
 /** Creates the Job, or finds it if this CronJob already owns it. Undefined if neither is possible. */
 async function createJob(
-  context: ConfirmedContext,
+  context: ControllerContext,
   cronJob: CronJob,
   job: Named<Unsaved<Job>>,
 ): Promise<Job | undefined> {
@@ -134,7 +114,7 @@ async function createJob(
   // Either an earlier reconcile created it and failed to update the status, or it belongs to someone else.
   if (found) return isControlledBy(found, cronJob) ? found : undefined
   try {
-    const made = await context.client.resource(jobResource, namespace).create(job)
+    const made = await context.create(jobResource, job)
     recorder.event(cronJob, 'Normal', 'SuccessfulCreate', `Created job ${made.metadata.name}`)
     return made
   } catch (error) {
@@ -145,12 +125,12 @@ async function createJob(
   }
 }
 
-async function deleteJob(context: ConfirmedContext, cronJob: CronJob, job: Job): Promise<void> {
+async function deleteJob(context: ControllerContext, cronJob: CronJob, job: Job): Promise<void> {
   const recorder = context.recorder(component)
   // A second deletion would replace the policy of the first, and could delete pods that a user has orphaned.
   if (job.metadata.deletionTimestamp !== undefined) return
   try {
-    await ignoreNotFound(context.delete(jobResource, job, { propagationPolicy: 'Background' }))
+    await context.delete(jobResource, job, { propagationPolicy: 'Background' })
     recorder.event(cronJob, 'Normal', 'SuccessfulDelete', `Deleted job ${job.metadata.name}`)
   } catch (error) {
     if (!isConflict(error))

@@ -2,11 +2,11 @@
  * Finds the CronJob run that is due: the most recent scheduled time since the last run. Earlier times are
  * missed and never run. Pure.
  *
- *   last run (or creation, or the starting deadline) ──┬───┬───┬───┬──► now
+ *   last run (or creation, edit or starting deadline) ─┬───┬───┬───┬──► now
  *                                                      └ missed ┘   └ due
  *
- * The time is estimated from the first interval instead of by iterating, because a frequent schedule may have
- * been missed for months.
+ * The time is found by bisection instead of by iterating, because a frequent schedule may have been missed
+ * for months. Kubernetes estimates it from the first interval, and so overlooks runs of irregular schedules.
  * Source: Kubernetes pkg/controller/cronjob/utils.go (mostRecentScheduleTime, nextScheduleTime).
  */
 import { type CronSchedule, nextCronTime, type OffsetAt } from '../../lib/api/batch/cron-schedule.ts'
@@ -36,11 +36,17 @@ export interface Due {
  */
 const clockCorrectionMs = 3 * 3_600_000
 
-export function dueRun(cronJob: CronJob, { schedule, offsetAt }: Schedule, nowMs: number): Due {
+export function dueRun(
+  cronJob: CronJob,
+  { schedule, offsetAt }: Schedule,
+  nowMs: number,
+  rescheduledMs = -Infinity,
+): Due {
   const next = (ms: number) => nextCronTime(schedule, ms, offsetAt)
   const recordedMs =
     parseTime(cronJob.status.lastScheduleTime) ?? parseTime(cronJob.metadata.creationTimestamp) ?? nowMs
-  const lastMs = recordedMs > nowMs + clockCorrectionMs ? nowMs - 60_000 : recordedMs
+  const knownMs = Math.max(recordedMs, rescheduledMs)
+  const lastMs = knownMs > nowMs + clockCorrectionMs ? nowMs - 60_000 : knownMs
   const { startingDeadlineSeconds: deadline } = cronJob.spec
   const sinceMs =
     deadline === undefined || deadline === null ? lastMs : Math.max(lastMs, nowMs - deadline * 1000)
@@ -50,12 +56,20 @@ export function dueRun(cronJob: CronJob, { schedule, offsetAt }: Schedule, nowMs
   if (secondMs === undefined || secondMs > nowMs) return { scheduledMs: firstMs, missed: 1, nextMs: secondMs }
   const periodMs = secondMs - firstMs
   const missed = Math.floor((nowMs - firstMs) / periodMs) + 1
-  // Search from one period before the estimate, because intervals can be irregular.
-  let scheduledMs: number | undefined
-  let nextMs = next(firstMs + (missed - 2) * periodMs)
-  while (nextMs !== undefined && nextMs <= nowMs) {
-    scheduledMs = nextMs
-    nextMs = next(nextMs)
+  const scheduledMs =
+    schedule.kind === 'every' ? firstMs + (missed - 1) * periodMs : lastTimeMs(next, firstMs, nowMs)
+  return { scheduledMs, missed, nextMs: next(scheduledMs) }
+}
+
+/** The last scheduled time up to `nowMs`, given an earlier one. */
+function lastTimeMs(next: (afterMs: number) => number | undefined, firstMs: number, nowMs: number): number {
+  let foundMs = firstMs
+  // No scheduled time lies after `limitMs` and up to `nowMs`. Scheduled times are at least a minute apart.
+  for (let limitMs = nowMs; limitMs - foundMs >= 60_000; ) {
+    const middleMs = Math.floor((foundMs + limitMs) / 2)
+    const laterMs = next(middleMs)
+    if (laterMs !== undefined && laterMs <= nowMs) foundMs = laterMs
+    else limitMs = middleMs
   }
-  return { scheduledMs, missed, nextMs }
+  return foundMs
 }

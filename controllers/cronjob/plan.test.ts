@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { cronJobs } from '../../lib/api/batch/cron-job.ts'
+import { nextCronTime, parseCron } from '../../lib/api/batch/cron-schedule.ts'
 import { formatTime } from '../../lib/api/meta/time.ts'
 import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import type { CronJob, Job, Unsaved } from '../../lib/api/persisted.ts'
@@ -161,6 +162,21 @@ t.test('whenever syncs happen, each scheduled time runs at most once, and the la
         cronJob = cronJobOf({ schedule }, { lastScheduleTime: formatTime(run.scheduledMs) })
         if (plan(cronJob, nowMs).run) throw new Error('one more run was due')
       }
+    }),
+    { numRuns: runs(100) },
+  )
+  t.end()
+})
+
+t.test('the due run of any schedule is its last time, however long the pause', (t) => {
+  const schedules = ['0 9 * * 1-5', '*/30 9-17 * * *', '0,1 0 1 * *', '* 3 * 2 *', '5 4 * * 0']
+  fc.assert(
+    fc.property(fc.constantFrom(...schedules), fc.nat(200_000), (schedule, minutes) => {
+      const next = (afterMs: number) => nextCronTime(parseCron(schedule), afterMs) ?? Infinity
+      const nowMs = epochMs + minutes * minuteMs
+      const dueMs = plan(cronJobOf({ schedule }), minutes * minuteMs).run?.scheduledMs
+      if (dueMs === undefined) return next(epochMs) > nowMs
+      return dueMs <= nowMs && next(dueMs - 1) === dueMs && next(dueMs) > nowMs
     }),
     { numRuns: runs(100) },
   )

@@ -6,7 +6,7 @@
  * Source: Kubernetes pkg/controller/cronjob/cronjob_controllerv2.go.
  */
 import { cronJobs } from '../../lib/api/batch/cron-job.ts'
-import { CronError, parseCron } from '../../lib/api/batch/cron-schedule.ts'
+import { CronError, nextCronTime, parseCron } from '../../lib/api/batch/cron-schedule.ts'
 import { jobs as jobResource } from '../../lib/api/batch/job.ts'
 import { findTimeZone } from '../../lib/api/batch/time-zone.ts'
 import { findCondition, isConditionTrue } from '../../lib/api/meta/conditions.ts'
@@ -23,8 +23,8 @@ export interface ObservedCronJob {
   readonly jobs: readonly Job[]
   /** The uids of active Jobs that no longer exist. */
   readonly missing: ReadonlySet<string>
-  /** A new schedule takes effect at its next time, instead of starting a run for its last one. */
-  readonly isRescheduled?: boolean
+  /** When the schedule was last edited. Its earlier times were never due. */
+  readonly rescheduledMs?: number | undefined
   readonly nowMs: number
 }
 
@@ -70,7 +70,7 @@ export function planCronJob(observed: ObservedCronJob): CronJobPlan {
   const schedule = scheduleOf(cronJob)
   if ('reason' in schedule) return { ...base, events: [...base.events, schedule] }
   if (cronJob.spec.suspend) return base
-  const due = dueRun(cronJob, schedule, nowMs)
+  const due = dueRun(cronJob, schedule, nowMs, observed.rescheduledMs)
   const requeueAfterMs =
     due.nextMs === undefined ? undefined : Math.min(due.nextMs + lateMs - nowMs, waitMsMax)
   const plan = { ...base, requeueAfterMs }
@@ -78,8 +78,16 @@ export function planCronJob(observed: ObservedCronJob): CronJobPlan {
     const message = `invalid schedule: ${cronJob.spec.schedule} : it never occurs`
     return { ...plan, events: [...plan.events, { type: 'Warning', reason: 'InvalidSchedule', message }] }
   }
-  if (due.scheduledMs === undefined || (observed.isRescheduled && due.nextMs !== undefined)) return plan
+  if (due.scheduledMs === undefined) return plan
   return withRun(observed, plan, { scheduledMs: due.scheduledMs, missed: due.missed, schedule })
+}
+
+/** Whether the last run was at a time that the present schedule does not have. */
+export function isLastRunOffSchedule(cronJob: CronJob): boolean {
+  const lastMs = parseTime(cronJob.status.lastScheduleTime)
+  const parsed = scheduleOf(cronJob)
+  if (lastMs === undefined || 'reason' in parsed || parsed.schedule.kind === 'every') return false
+  return nextCronTime(parsed.schedule, lastMs - 1, parsed.offsetAt) !== lastMs
 }
 
 /** Parses the schedule, or returns the event that reports why it is invalid. */

@@ -1,4 +1,5 @@
 /** The DaemonSet controller; `plan.ts` has the logic. Source: Kubernetes pkg/controller/daemon. */
+import { isConflict } from '../../lib/api/meta/status.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import { controllerRevisions } from '../../lib/api/apps/controller-revision.ts'
@@ -10,13 +11,8 @@ import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
 import type { DaemonSet, Pod } from '../../lib/api/persisted.ts'
 import { keyOf } from '../../lib/client/index.ts'
 import { addOwnerIndexes, adoptAndRelease } from '../framework/adoption.ts'
-import type {
-  ConfirmedContext,
-  Controller,
-  ControllerContext,
-  ReconcileResult,
-} from '../framework/controller.ts'
-import { refusalOf, throwIfFailed } from '../framework/errors.ts'
+import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import { throwIfFailed } from '../framework/errors.ts'
 import { createPods, deletePods, uncertainWaitMs, untilAvailableMs } from '../framework/pod-control.ts'
 import {
   deleteRevisions,
@@ -73,17 +69,16 @@ async function reconcile(context: ControllerContext, set: DaemonSet): Promise<Re
   const older = history.known.filter((revision) => hashOfRevision(revision) !== hash)
   const surplus = surplusRevisions(set, older, (each) => live.has(each))
   const waitMs = uncertainWaitMs(context, set)
-  const isDue = waitMs === undefined && plan.create.length + plan.delete.length + surplus.length > 0
-  const confirmed = isDue ? context.confirm() : undefined
-  if (isDue && !confirmed) return
-  const refusal = isSameStatus(plan.status, set.status)
-    ? undefined
-    : await refusalOf(context.reportStatus(daemonSets, { ...set, status: plan.status }))
-  if (confirmed) {
-    await execute(confirmed, set, hash, plan)
-    await deleteRevisions(confirmed, surplus)
+  try {
+    if (waitMs === undefined) {
+      await execute(context, set, hash, plan)
+      await deleteRevisions(context, surplus)
+    }
+  } finally {
+    // The status describes the pods that exist, so it is due even if a write was refused.
+    if (!isSameStatus(plan.status, set.status))
+      await context.updateStatus(daemonSets, { ...set, status: plan.status })
   }
-  throwIfFailed(refusal)
   const availableMs = untilAllAvailableMs(pods, set.spec.minReadySeconds ?? 0, context.nowMs())
   const delaysMs = [waitMs, availableMs, ...backoffsLeftMs(failures, clock.monotonicMs())].filter(isDefined)
   return { requeueAfterMs: delaysMs.length > 0 ? Math.min(...delaysMs) : undefined }
@@ -111,7 +106,7 @@ const emptyStatus = {
 }
 
 async function execute(
-  context: ConfirmedContext,
+  context: ControllerContext,
   set: DaemonSet,
   hash: string,
   plan: DaemonSetPlan,
@@ -119,9 +114,6 @@ async function execute(
   const failures = context.memory(noFailures)
   const recorder = context.recorder(component)
   for (const { pod, nodeName } of plan.failed) {
-    const count = (failures.get(nodeName)?.count ?? 0) + 1
-    const delayMs = backoffMs({ baseMs: failedBackoffBaseMs, maxMs: failedBackoffMaxMs }, count - 1)
-    failures.set(nodeName, { count, untilMs: context.platform.clock.monotonicMs() + delayMs })
     const message = `Found failed daemon pod ${set.metadata.namespace}/${pod.metadata.name} on node ${nodeName}, will try to kill it`
     recorder.event(set, 'Warning', 'FailedDaemonPod', message)
   }
@@ -131,6 +123,12 @@ async function execute(
   }
   const owner = { owner: set, component }
   const deleteError = await deletePods(context, owner, plan.delete)
+  // After a conflict the plan is made again at once, and a backoff would keep it from deleting the pod.
+  for (const { nodeName } of isConflict(deleteError) ? [] : plan.failed) {
+    const count = (failures.get(nodeName)?.count ?? 0) + 1
+    const delayMs = backoffMs({ baseMs: failedBackoffBaseMs, maxMs: failedBackoffMaxMs }, count - 1)
+    failures.set(nodeName, { count, untilMs: context.platform.clock.monotonicMs() + delayMs })
+  }
   const pods = plan.create.map((nodeName) => daemonPod(set, { nodeName, hash }))
   throwIfFailed((await createPods(context, owner, pods)) ?? deleteError)
 }

@@ -13,13 +13,7 @@ import type { DeploymentStatus, ReplicaSet } from '../../lib/api/types.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { messageOf, unreachable } from '../../lib/platform/assert.ts'
 import { addOwnerIndexes, adoptAndRelease, controllerIndex } from '../framework/adoption.ts'
-import type {
-  ConfirmedContext,
-  Controller,
-  ControllerContext,
-  ReconcileResult,
-} from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
+import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { isSameStatus } from '../framework/status.ts'
 import { type DeploymentAction, type DeploymentPlan, sizeOf } from './draft.ts'
 import { planDeployment } from './plan.ts'
@@ -55,10 +49,7 @@ async function reconcile(
     hasRunningPods: (uid) => !context.read(podResource).byIndex(controllerIndex, uid).every(isPodTerminal),
     nowMs: context.nowMs(),
   })
-  // Even scaling needs confirmation, because the ReplicaSet controller turns each new size into pods.
-  const confirmed = plan.actions.length > 0 ? context.confirm() : undefined
-  if (confirmed) await execute(confirmed, deployment, plan)
-  else if (plan.actions.length === 0) await writeStatus(context, deployment, plan.status)
+  await execute(context, deployment, plan)
   return { requeueAfterMs: plan.requeueAfterMs }
 }
 
@@ -68,14 +59,14 @@ async function writeStatus(
   status: DeploymentStatus,
 ): Promise<void> {
   if (!isSameStatus(status, deployment.status))
-    await context.reportStatus(deployments, { ...deployment, status })
+    await context.updateStatus(deployments, { ...deployment, status })
 }
 
 /**
  * Writes ReplicaSets, then the status, then annotations. The reverse order would make the status conflict.
  */
 async function execute(
-  context: ConfirmedContext,
+  context: ControllerContext,
   deployment: Deployment,
   plan: DeploymentPlan,
 ): Promise<void> {
@@ -100,25 +91,24 @@ async function execute(
 
 /** Performs one action. Returns a new status if the outcome invalidates the planned one. */
 async function perform(
-  context: ConfirmedContext,
+  context: ControllerContext,
   deployment: Deployment,
   action: DeploymentAction,
 ): Promise<DeploymentStatus | void> {
-  const { namespace, name, uid } = deployment.metadata
   switch (action.type) {
     case 'create-replica-set':
       return createSet(context, deployment, action.replicaSet)
     case 'update-replica-set':
-      await context.client.resource(replicaSets, namespace).update(action.replicaSet)
+      await context.update(replicaSets, action.replicaSet)
       return action.scaled && recordScale(context, deployment, action.replicaSet, action.scaled)
     case 'delete-replica-set':
       // The plan deletes only observed ReplicaSets, so this one has a uid and a resourceVersion.
-      return ignoreNotFound(context.delete(replicaSets, trusted(action.replicaSet)))
+      await context.delete(replicaSets, trusted(action.replicaSet))
+      return undefined
     case 'annotate': {
       // Patch through the status subresource, so that the annotation does not increment the generation.
-      const patch = { metadata: { uid, annotations: action.annotations } }
-      const resource = context.client.resource(deployments, namespace)
-      await ignoreNotFound(resource.patch(name, patch, { type: 'strategic', subresource: 'status' }))
+      const patch = { metadata: { annotations: action.annotations } }
+      await context.patch(deployments, deployment, patch, { type: 'strategic', subresource: 'status' })
       return undefined
     }
     default:
@@ -141,7 +131,7 @@ function recordScale(
  * Creates the new ReplicaSet. The Deployment would have adopted a usable one, so a taken name is a collision.
  */
 async function createSet(
-  context: ConfirmedContext,
+  context: ControllerContext,
   deployment: Deployment,
   replicaSet: Named<ReplicaSet>,
 ): Promise<DeploymentStatus | void> {
@@ -152,7 +142,7 @@ async function createSet(
     context.platform.log.info('hash collision of a replica set', { name, collisionCount })
     return { ...deployment.status, collisionCount }
   }
-  await context.client.resource(replicaSets, namespace).create(replicaSet)
+  await context.create(replicaSets, replicaSet)
   if (sizeOf(replicaSet) > 0)
     recordScale(context, deployment, replicaSet, { from: 0, to: sizeOf(replicaSet) })
 }

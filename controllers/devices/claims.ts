@@ -65,13 +65,16 @@ async function createClaim(context: ControllerContext, pod: Pod, entry: PodResou
   const template = context
     .read(resourceClaimTemplates, optional)
     .get(namespace, entry.resourceClaimTemplateName ?? '')
-  const client = context.confirm()?.client
-  if (!client) return
-  if (!template) throw new Error(`resource claim template "${entry.resourceClaimTemplateName}" not found`)
+  // A stale cache could lack the template, and the failure is reported as an Event.
+  if (!template)
+    return await context.irreversibly(() => {
+      throw new Error(`resource claim template "${entry.resourceClaimTemplateName}" not found`)
+    })
   const stem = `${pod.metadata.name}-${entry.name}`.slice(0, nameStemMax).replace(/[.-]+$/, '')
   const name = claimNameOf(pod, entry) ?? `${stem}-${hashOf([uid, entry.name]).slice(0, 6)}`
   const { labels, annotations } = template.spec.metadata ?? {}
   const metadata = {
+    namespace,
     name,
     generateName: `${stem}-`,
     labels,
@@ -84,19 +87,17 @@ async function createClaim(context: ControllerContext, pod: Pod, entry: PodResou
     metadata,
     spec: template.spec.spec,
   }
-  await createOnce(client.resource(resourceClaims, namespace).create(claim))
+  await createOnce(context.create(resourceClaims, claim))
   if (claimNameOf(pod, entry) === name) return
-  const patch = {
-    metadata: { uid },
-    status: { resourceClaimStatuses: [{ name: entry.name, resourceClaimName: name }] },
-  }
-  const options = { type: 'strategic', subresource: 'status' } as const
-  await ignoreNotFound(client.resource(podResource, namespace).patch(pod.metadata.name, patch, options))
+  const status = { resourceClaimStatuses: [{ name: entry.name, resourceClaimName: name }] }
+  await ignoreNotFound(
+    context.patch(podResource, pod, { status }, { type: 'strategic', subresource: 'status' }),
+  )
 }
 
 /** A pod that was created with a node name has bypassed the scheduler, which reserves claims otherwise. */
 async function reserveIfBound(context: ControllerContext, pod: Pod, claim: ResourceClaim): Promise<void> {
-  const { name, namespace, uid } = pod.metadata
+  const { name, uid } = pod.metadata
   const { allocation, reservedFor = [] } = claim.status
   if (
     !isPodScheduled(pod) ||
@@ -106,10 +107,7 @@ async function reserveIfBound(context: ControllerContext, pod: Pod, claim: Resou
   )
     return
   const status = { ...claim.status, reservedFor: [...reservedFor, { resource: 'pods', name, uid }] }
-  await context
-    .confirm()
-    ?.client.resource(resourceClaims, namespace)
-    .updateStatus({ ...claim, status })
+  await context.updateStatus(resourceClaims, { ...claim, status })
 }
 
 async function reconcileClaim(context: ControllerContext, claim: ResourceClaim): Promise<void> {
@@ -136,15 +134,9 @@ async function reconcileClaim(context: ControllerContext, claim: ResourceClaim):
   const isObsolete =
     ownerPod && isDone(ownerPod) && reservedFor.length === 0 && deletionTimestamp === undefined
   const hasLostConsumer = reservedFor.length < consumers.length
-  const confirmed = hasLostConsumer || isFreed || isObsolete ? context.confirm() : undefined
-  if (!confirmed) return
-  const resource = confirmed.client.resource(resourceClaims, claim.metadata.namespace)
   const status = { ...claim.status, reservedFor, allocation: isFreed ? undefined : allocation }
-  let latest =
-    hasLostConsumer || (isFreed && allocation) ? await resource.updateStatus({ ...claim, status }) : claim
-  if (isFreed) {
-    const left = finalizers.filter((one) => one !== claimFinalizer)
-    latest = await resource.update({ ...latest, metadata: { ...latest.metadata, finalizers: left } })
-  }
-  if (isObsolete) await ignoreNotFound(confirmed.delete(resourceClaims, latest))
+  const hasNewStatus = hasLostConsumer || (isFreed && allocation)
+  const updated = hasNewStatus ? await context.updateStatus(resourceClaims, { ...claim, status }) : claim
+  const latest = isFreed ? await context.removeFinalizer(resourceClaims, updated, claimFinalizer) : updated
+  if (isObsolete && latest) await context.delete(resourceClaims, latest)
 }

@@ -47,9 +47,9 @@ async function reconcile(context: ControllerContext, pod: Pod): Promise<Reconcil
     .filter(isDefined)
   if (times.length === 0) return
   if (Math.min(...times) > nowMs) return { requeueAfterMs: Math.min(...times) - nowMs }
-  const confirmed = context.confirm()
+
   const names = { manager: 'DeviceTaintManager', component, label: 'Device Taint manager' }
-  if (confirmed) await evictPod(confirmed, pod, names)
+  await evictPod(context, pod, names)
 }
 
 function resultsOf({ status }: ResourceClaim): readonly DeviceRequestAllocationResult[] {

@@ -8,7 +8,6 @@ import type { Pod, PodDisruptionBudget } from '../../lib/api/persisted.ts'
 import { keyOf } from '../../lib/client/index.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
 import { ownerScale, watchWorkloads } from './owner-scale.ts'
 import { needsScale, type OwnerScale, planBudget } from './plan.ts'
 import { resetStaleTargets } from './stale-targets.ts'
@@ -37,10 +36,7 @@ async function reconcile(
   const scales = await scalesFor(context, budget, pods)
   const scaleOf = (pod: Pod) => scales.get(controllerOf(pod)?.uid ?? '')
   const plan = planBudget({ budget, pods, scaleOf, nowMs: context.nowMs() })
-  // The status needs confirmation, because the apiserver evicts pods according to it.
-  const isSame = deepEqual(plan.status, budget.status)
-  const resource = isSame ? undefined : context.confirm()?.client.resource(podDisruptionBudgets, namespace)
-  if (!isSame && !resource) return
+
   const recorder = context.recorder('controllermanager')
   if (pods.length === 0) recorder.event(budget, 'Normal', 'NoPods', 'No matching pods found')
   if (plan.warning) recorder.event(budget, 'Warning', plan.warning.reason, plan.warning.message)
@@ -51,7 +47,8 @@ async function reconcile(
       'NotDeleted',
       `Pod was expected by PDB ${keyOf(budget)} to be deleted but it wasn't`,
     )
-  if (resource) await ignoreNotFound(resource.updateStatus({ ...budget, status: plan.status }))
+  if (!deepEqual(plan.status, budget.status))
+    await context.updateStatus(podDisruptionBudgets, { ...budget, status: plan.status })
   return {
     requeueAfterMs: [...scales.values()].includes(undefined) ? unknownScaleRetryMs : plan.requeueAfterMs,
   }

@@ -10,7 +10,6 @@ import { parseTime } from '../../lib/api/meta/time.ts'
 import type { Pod } from '../../lib/api/persisted.ts'
 import type { ControllerContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
 import { withDisruptionTarget } from '../framework/disruption-target.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
 import { disruptedTimeoutMs } from './plan.ts'
 
 /** Registers a reconciler keyed by pod. */
@@ -30,7 +29,6 @@ function staleAtMs(pod: Pod): number | undefined {
 async function reconcile(context: ControllerContext, pod: Pod): Promise<ReconcileResult | void> {
   const leftMs = (staleAtMs(pod) ?? Infinity) - context.nowMs()
   if (leftMs > 0) return { requeueAfterMs: leftMs }
-  const resource = context.confirm()?.client.resource(pods, pod.metadata.namespace)
-  if (resource)
-    await ignoreNotFound(resource.updateStatus(withDisruptionTarget(context, pod, { status: 'False' })))
+  const conditions = withDisruptionTarget(context, pod, { status: 'False' })
+  await context.updateStatus(pods, { ...pod, status: { ...pod.status, conditions } })
 }

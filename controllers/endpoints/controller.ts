@@ -12,8 +12,8 @@ import type { EndpointSlice, Node, Pod, Service } from '../../lib/api/persisted.
 import { keyOf, objectKey, splitKey } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { ignoreNotFound, refusalOf, throwIfFailed } from '../framework/errors.ts'
-import { applySlicePlan, mayApply } from './apply-slices.ts'
+import { refusalOf, throwIfFailed } from '../framework/errors.ts'
+import { applySlicePlan } from './apply-slices.ts'
 import { isProvisionedHere, planEndpoints } from './endpoints-plan.ts'
 import { isStranded, managedBy, type ObservedService, planSlices } from './slice-plan.ts'
 import { managedByLabel, type SlicePlan } from './slices.ts'
@@ -77,7 +77,7 @@ async function reconcileSlices(context: ControllerContext, service: Service): Pr
     nodes: () => context.read(nodes).only(capacityOf).list(),
   }
   const planned = planSlices(observed)
-  if (!mayApply(context, planned, observed.slices)) return
+
   const time = nextTriggerTime(context, service, observed.pods)
   const dated = (slices: SlicePlan['create']) => slices.map((slice) => withTriggerTime(slice, time))
   const plan = { ...planned, create: dated(planned.create), update: dated(planned.update) }
@@ -123,11 +123,8 @@ async function reconcileEndpoints(context: ControllerContext, key: string): Prom
   const { namespace, name } = splitKey(key)
   const existing = context.read(endpoints).get(namespace, name)
   const service = context.read(services).get(namespace, name)
-  if (!service && existing) {
-    // Endpoints have no owner reference, so this controller deletes them with their Service.
-    const confirmed = context.confirm()
-    if (confirmed) await ignoreNotFound(confirmed.delete(endpoints, existing))
-  }
+  // Endpoints have no owner reference, so this controller deletes them with their Service.
+  if (!service && existing) await context.delete(endpoints, existing)
   if (!service || !isManaged(service)) return
   const pods = backendsOf(context, service)
   const time = nextTriggerTime(context, service, pods)

@@ -6,7 +6,7 @@ import { serviceNameLabel } from '../../lib/api/meta/labels.ts'
 import type { EndpointSlice } from '../../lib/api/persisted.ts'
 import { objectKey, splitKey } from '../../lib/client/index.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { applySlicePlan, mayApply } from './apply-slices.ts'
+import { applySlicePlan } from './apply-slices.ts'
 import { mirrorManager, planMirror } from './mirror-plan.ts'
 import { managedByLabel } from './slices.ts'
 
@@ -37,5 +37,5 @@ async function reconcile(context: ControllerContext, key: string): Promise<void>
     service: context.read(services).get(namespace, name),
     slices,
   })
-  if (mayApply(context, plan, slices)) await applySlicePlan(context, plan)
+  await applySlicePlan(context, plan)
 }

@@ -2,15 +2,15 @@
  * Controller references: an owner adopts orphans that match its selector and releases objects that no longer
  * match.
  *
- * `planAdoption` is pure, and `adoptAndRelease` applies it. Each patch names the version that was judged.
- * Unlike Kubernetes (issue 42639), it need not read the owner again: a confirmed reconcile cannot see a pod
- * that was orphaned by a deletion without seeing that deletion too.
+ * `planAdoption` is pure, and `adoptAndRelease` applies it. Each write names the version that was judged.
+ * Unlike Kubernetes (issue 42639), it need not read the owner again: a snapshot cannot show a pod
+ * that was orphaned by a deletion without showing that deletion too.
  * Source: Kubernetes pkg/controller/controller_ref_manager.go.
  */
 import type { Resource } from '../../lib/api/kind.ts'
 import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import { matchesLabels, type Selector } from '../../lib/api/meta/selector.ts'
-import { failedValidation, isNotFound } from '../../lib/api/meta/status.ts'
+import { failedValidation } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
@@ -89,8 +89,8 @@ export interface AdoptionOptions<O extends ApiObject, T extends ApiObject> {
 }
 
 /**
- * Returns the owned objects, sorted by name. Returns undefined if the reconcile must end, because it is not
- * confirmed or has changed an owner. Each such change queues the key again.
+ * Returns the owned objects, sorted by name. Returns undefined if the reconcile must end, because it has
+ * changed an owner. Each such change queues the key again.
  * @throws ApiError, NetworkError
  */
 export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
@@ -100,27 +100,23 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
   const { owner, ownerResource, resource, selector, isCandidate = () => true } = options
   const candidates = candidatesFor(context.read(resource), owner, selector).filter(isCandidate)
   const plan = planAdoption(owner, selector, candidates)
-  const owned = plan.owned.toSorted(byName)
-  if (plan.adopt.length + plan.release.length === 0) return owned
-  const objects = context.confirm()?.client.resource(resource, owner.metadata.namespace)
-  if (!objects) return undefined
+
   let hasChanged = false
-  const patch = async ({ metadata: { name, uid, resourceVersion } }: Persisted<T>, fields: object) => {
-    const metadata = { uid, resourceVersion, ...fields }
-    if (await unlessInvalid(objects.patch(name, { metadata }, { type: 'strategic' }))) hasChanged = true
+  const setMetadata = async (object: Persisted<T>, metadata: Readonly<Record<string, unknown>>) => {
+    if (await unlessInvalid(context.setFields(resource, object, { metadata }))) hasChanged = true
   }
+  const otherOwners = ({ metadata }: ApiObject) =>
+    (metadata.ownerReferences ?? []).filter(({ uid }) => uid !== owner.metadata.uid)
   for (const orphan of plan.adopt) {
     sometimes('controllers: an orphan is adopted')
-    await patch(orphan, {
-      ownerReferences: [ownerReferenceFor(owner, ownerResource)],
-      ...options.adoptMetadata?.(orphan),
-    })
+    const ownerReferences = [ownerReferenceFor(owner, ownerResource), ...otherOwners(orphan)]
+    await setMetadata(orphan, { ownerReferences, ...options.adoptMetadata?.(orphan) })
   }
   for (const object of plan.release) {
     sometimes('controllers: an object is released')
-    await patch(object, { ownerReferences: [{ $patch: 'delete', uid: owner.metadata.uid }] })
+    await setMetadata(object, { ownerReferences: otherOwners(object) })
   }
-  return hasChanged ? undefined : owned
+  return hasChanged ? undefined : plan.owned.toSorted(byName)
 }
 
 /** Orders objects by name, then uid. */
@@ -135,12 +131,12 @@ export function compareTexts(a: string | undefined, b: string | undefined): numb
   return left < right ? -1 : left > right ? 1 : 0
 }
 
-/** Ignores 404 (the object was deleted) and a failed validation (it was recreated with another uid). */
+/** Ignores a failed validation, which means that the object was created again with another uid. */
 async function unlessInvalid<T>(patch: Promise<T>): Promise<T | undefined> {
   try {
     return await patch
   } catch (error) {
-    if (isNotFound(error) || failedValidation(error)) return undefined
+    if (failedValidation(error)) return undefined
     throw error
   }
 }

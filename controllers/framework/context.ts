@@ -1,8 +1,8 @@
 /** Builds each controller's setup for one leadership term, and starts its loops when it may work. */
 import { defaultFeatures } from '../../lib/api/features.ts'
 import type { Resource } from '../../lib/api/kind.ts'
-import { trusted } from '../../lib/api/meta/json.ts'
 import {
+  type ApiClient,
   type ApiObject,
   createEventRecorder,
   type EventRecorder,
@@ -13,12 +13,12 @@ import {
   type Syncing,
   WorkQueue,
 } from '../../lib/client/index.ts'
-import { assert } from '../../lib/platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { StallRecord } from '../../lib/platform/timeouts/liveness.ts'
 import { accountOf } from '../accounts.ts'
-import { readClient } from './clients.ts'
+import { AllKinds } from './all-kinds.ts'
+import { restrictedTo, sharedCaches } from './caches.ts'
 import type {
   Controller,
   ControllerEnvironment,
@@ -26,9 +26,9 @@ import type {
   ControllerPlatform,
   ControllerSetup,
 } from './controller.ts'
-import type { DeciderOptions } from './decider.ts'
+import { DiscoveredKinds } from './discovered-kinds.ts'
 import { byObjectKey, keySource } from './keys.ts'
-import { CacheReaders } from './reads.ts'
+import { readClient } from './read-client.ts'
 import { type LoopOptions, QueueWorkers, runPeriodically } from './workers.ts'
 
 const clockCheckMs = 10_000
@@ -52,10 +52,13 @@ export interface RunningContext {
 
 /** What one controller has asked for during its setup. */
 interface Registration extends Omit<Controller, 'start'> {
-  /** The caches that the controller waits for. */
-  readonly caches: Set<Syncing>
-  /** The caches that it has declared while it was running. */
-  readonly lateCaches: Set<Syncing>
+  /** Every cache that the controller may read. */
+  readonly declared: Set<Syncing>
+  /** The caches that it waits for. */
+  readonly required: Set<Syncing>
+  /** The caches that it waits for unless they fail. */
+  readonly wanted: Set<Syncing>
+  allKinds?: AllKinds
   readonly starters: (() => void)[]
   readonly queues: WorkQueue[]
   readonly waits: Map<string, StallRecord>
@@ -65,19 +68,22 @@ interface Registration extends Omit<Controller, 'start'> {
 /** The controllers' caches fill while the replica stands by, and their keys wait for the term. */
 export function createContext(
   platform: ControllerPlatform,
-  config: ControllerManagerConfig,
+  { client: managerClient, clientOf, ...config }: ControllerManagerConfig,
   term: NextTerm,
 ): RunningContext {
   const { clock } = platform
   const { informers, tasks } = term
-  const recorders = new Map<string, EventRecorder>()
-  const sharedCacheOf = trackedCaches(informers)
+  const recorderOf = sharedRecorders(platform, term)
+  const shared = sharedCaches(informers)
+  const discoveryClient = readClient(term.fenced(managerClient), tasks.signal)
+  const discovered = new DiscoveredKinds(platform, informers, discoveryClient, tasks.signal)
   const registrations: Registration[] = []
   let hasStarted = false
   const startWhenReady = async (registration: Registration, signal: AbortSignal): Promise<void> => {
     const overlapMs = (await term.begun()).exclusiveFromMs - clock.monotonicMs()
     if (registration.callsOutside && overlapMs > 0) await sleep(clock, overlapMs, signal)
-    await informers.waitForSync(signal, registration.caches)
+    await informers.waitForSync(signal, registration.required)
+    await informers.waitForAttempt(signal, registration.wanted)
     registration.isRunning = true
     for (const queue of registration.queues) queue.release()
     for (const start of registration.starters) start()
@@ -88,7 +94,7 @@ export function createContext(
       const registration = newRegistration(controller)
       registrations.push(registration)
       const account = accountOf(controller.name)
-      const client = (account === undefined ? undefined : config.clientOf?.(account)) ?? config.client
+      const client = (account === undefined ? undefined : clientOf?.(account)) ?? managerClient
       const api = term.fenced(client, () => registration.isRunning)
       const environment: ControllerEnvironment = {
         platform,
@@ -96,21 +102,15 @@ export function createContext(
         features: config.features ?? defaultFeatures,
         signal: tasks.signal,
         client: readClient(api, tasks.signal),
-        recorder: (component) => {
-          const recorder =
-            recorders.get(component) ??
-            term.during(createEventRecorder(platform, term.fenced(client), { component }))
-          recorders.set(component, recorder)
-          return recorder
-        },
+        recorder: (component) => recorderOf(component, client),
         nowMs: () => clock.wallMs(),
         now: () => formatTime(clock.wallMs()),
       }
-      const cacheOf = declaredCaches(registration, sharedCacheOf)
-      return setupFor(registration, sharedCacheOf, {
+      const declared = restrictedTo(registration.declared, controller.name, shared)
+      return setupFor(registration, {
         environment,
         api,
-        cacheOf,
+        caches: { shared, declared, discovered },
         tasks,
         run: controller.callsOutside ? exclusively : (work) => work(),
         waits: registration.waits,
@@ -121,53 +121,53 @@ export function createContext(
       tasks.run('clock steps', (signal) => followClockSteps(platform, registrations, signal))
       for (const each of registrations) tasks.run(each.name, (signal) => startWhenReady(each, signal))
       const { started } = await term.begun()
+      tasks.run('discovery', () => discovered.run())
       await informers.waitForSync(tasks.signal)
       hasStarted = true
       started()
     },
     hasStarted: () => hasStarted,
     stalls: (degree) => (informers.stall() ? stallsOf(informers, registrations, degree) : new Map()),
-    waits: () =>
-      registrations.flatMap(({ waits }) => [...waits.values()].map(({ reason }) => reason).filter(isDefined)),
+    waits: () => registrations.flatMap(waitsOf),
   }
+}
+
+/** One recorder for each component. It uses the client of the first controller that asks for it. */
+function sharedRecorders(
+  platform: ControllerPlatform,
+  term: NextTerm,
+): (component: string, client: ApiClient) => EventRecorder {
+  const recorders = new Map<string, EventRecorder>()
+  return (component, client) => {
+    const recorder =
+      recorders.get(component) ??
+      term.during(createEventRecorder(platform, term.fenced(client), { component }))
+    recorders.set(component, recorder)
+    return recorder
+  }
+}
+
+function waitsOf({ waits, allKinds }: Registration): readonly string[] {
+  const reasons = [...waits.values()].map(({ reason }) => reason).filter(isDefined)
+  return [...reasons, ...(allKinds?.waits() ?? [])]
 }
 
 function newRegistration(controller: Omit<Controller, 'start'>): Registration {
-  const caches = { caches: new Set<Syncing>(), lateCaches: new Set<Syncing>() }
+  const caches = { declared: new Set<Syncing>(), required: new Set<Syncing>(), wanted: new Set<Syncing>() }
   return { ...controller, ...caches, starters: [], queues: [], waits: new Map(), isRunning: false }
 }
 
-type CacheOf = DeciderOptions['cacheOf']
-
-function trackedCaches(informers: Informers): CacheOf {
-  const known = new Map<Syncing, unknown>()
-  return (resource, scope) => {
-    const informer = informers.for(resource, scope)
-    if (!known.has(informer)) known.set(informer, { informer, readers: new CacheReaders(informer.stale) })
-    return trusted(known.get(informer))
-  }
-}
-
-/**
- * Restricts a controller to the caches that it has declared. Nothing has waited for any other cache, and an
- * empty one would look as if all its objects were deleted.
- */
-function declaredCaches({ name, caches, lateCaches }: Registration, cacheOf: CacheOf): CacheOf {
-  return (resource, scope) => {
-    const cache = cacheOf(resource, scope)
-    assert(
-      caches.has(cache.informer) || lateCaches.has(cache.informer),
-      () => `${name} reads ${resource.resource}, so its start must call setup.watch for them`,
-    )
-    return cache
-  }
-}
-
-function setupFor(registration: Registration, cacheOf: CacheOf, loops: LoopOptions): ControllerSetup {
+function setupFor(registration: Registration, loops: LoopOptions): ControllerSetup {
   const { clock, metrics } = loops.environment.platform
-  const declare = <T extends ApiObject>(resource: Resource<T>, scope: InformerScope | undefined) => {
-    const cache = cacheOf(resource, scope)
-    registration[registration.isRunning ? 'lateCaches' : 'caches'].add(cache.informer)
+  const { shared, discovered } = loops.caches
+  const declare = <T extends ApiObject>(
+    resource: Resource<T>,
+    scope: InformerScope | undefined,
+    awaited = registration.required,
+  ) => {
+    const cache = shared(resource, scope)
+    registration.declared.add(cache.informer)
+    if (!registration.isRunning) awaited.add(cache.informer)
     return cache
   }
   let sourceCount = 0
@@ -175,8 +175,23 @@ function setupFor(registration: Registration, cacheOf: CacheOf, loops: LoopOptio
     ...loops.environment,
     watch: (resource, scope) => {
       const { informer, readers } = declare(resource, scope)
-      const { hasSynced, onChange } = informer.stale
-      return { hasSynced, onChange, addIndex: (name, valuesOf) => readers.addIndex(name, valuesOf) }
+      return {
+        onChange: informer.stale.onChange,
+        addIndex: (name, valuesOf) => readers.addIndex(name, valuesOf),
+      }
+    },
+    watchDiscovered: (handlerOf) => discovered.subscribe(handlerOf),
+    watchAllKinds: (common, handlerOf) => {
+      const informers = new Map(
+        [...common].map(([resource, scope]) => [
+          resource,
+          declare(resource, scope, registration.wanted).informer,
+        ]),
+      )
+      for (const [resource, informer] of informers) informer.onChange(handlerOf(resource))
+      discovered.subscribe(handlerOf)
+      registration.allKinds = new AllKinds(clock, loops.tasks, discovered, informers)
+      return registration.allKinds
     },
     keysOf: (resource, options = {}) => {
       sourceCount += 1
@@ -225,8 +240,8 @@ function stallsOf(
   degree: StallDegree | undefined,
 ): ReadonlyMap<string, string> {
   const stalls = new Map<string, string>()
-  for (const { name, caches } of registrations) {
-    const stall = informers.stall(caches, degree)
+  for (const { name, required, wanted } of registrations) {
+    const stall = informers.stall(required, degree) ?? informers.stall(wanted, degree)
     if (stall !== undefined) stalls.set(name, stall)
   }
   return stalls

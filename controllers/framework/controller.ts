@@ -5,7 +5,8 @@
  *   reconcile(context)  reads caches, plans, and writes
  *
  * The framework records what each reconcile reads. It queues the key again when any of that changes, and
- * brings those caches up to date before the reconcile may do anything irreversible (`confirm`).
+ * brings those caches up to date before it lets the reconcile do anything irreversible. For that it may
+ * interrupt a reconcile and run it again, so state that outlives a run belongs in `context.memory`.
  */
 import type { Features } from '../../lib/api/features.ts'
 import type { Gate } from '../../lib/api/gates.ts'
@@ -15,7 +16,6 @@ import type { Persisted } from '../../lib/api/persisted.ts'
 import type {
   ApiClient,
   ApiObject,
-  EventRecorder,
   Informer,
   InformerScope,
   LeaderElectionSettings,
@@ -23,8 +23,12 @@ import type {
 } from '../../lib/client/index.ts'
 import type { CertificateSigner } from '../../lib/platform/crypto.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { ConfirmedWrites, ReadClient, ReversibleWrites } from './clients.ts'
-import type { CacheView } from './reads.ts'
+import type { AllKinds } from './all-kinds.ts'
+import type { HandlerOf, KindName } from './discovered-kinds.ts'
+import type { ReadClient } from './read-client.ts'
+import type { CacheView, LoadedView } from './reads.ts'
+import type { ControllerRecorder } from './run.ts'
+import type { Writes } from './writes.ts'
 
 /** An entry in `catalog.ts`. */
 export interface Controller {
@@ -44,24 +48,31 @@ export interface Controller {
 /** What a controller has both during its setup and in a reconcile. */
 export interface ControllerEnvironment {
   readonly platform: ControllerPlatform
-  readonly config: ControllerManagerConfig
+  readonly config: ControllerSettings
   readonly features: Features
   /** Aborts when leadership ends. Every request of `client` carries it. */
   readonly signal: AbortSignal
   /** Reads from the apiserver with this controller's permissions. Such a read wakes nothing. */
   readonly client: ReadClient
-  recorder(component: string): EventRecorder
+  recorder(component: string): ControllerRecorder
   nowMs(): number
   /** `nowMs` as metav1.Time. */
   now(): string
 }
 
+/** The manager's configuration, without its clients, which are not fenced. */
+export type ControllerSettings = Omit<ControllerManagerConfig, 'client' | 'clientOf'>
+
 export interface ControllerSetup extends ControllerEnvironment {
   /**
    * Declares a cache that the reconciles read. `onChange` is for the few controllers that need the history of
-   * an object. A cache that is declared after the start is not awaited, so check `hasSynced`.
+   * an object. A cache that is declared after the start is not awaited, so use `readIfLoaded`.
    */
   watch<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): WatchedCache<Persisted<T>>
+  /** Declares the caches of the custom, aggregated and gated kinds, which hold only metadata. */
+  watchDiscovered(handlerOf: HandlerOf): void
+  /** Declares the `common` caches and the discovered ones. The controller starts without those that fail. */
+  watchAllKinds(common: ReadonlyMap<Resource, InformerScope>, handlerOf: HandlerOf): AllKinds
   /** Reconciles each object of a kind when it changes, and when anything changes that its last run read. */
   reconcileEach<T extends ApiObject>(
     resource: Resource<T>,
@@ -78,31 +89,27 @@ export interface ControllerSetup extends ControllerEnvironment {
   every(name: string, periodMs: number, task: (context: ControllerContext) => Promise<void>): void
 }
 
-export type WatchedCache<T> = Pick<Informer<T>, 'addIndex' | 'hasSynced' | 'onChange'>
+export type WatchedCache<T> = Pick<Informer<T>, 'addIndex' | 'onChange'>
 
 /** What one reconcile works with. */
-export interface ControllerContext extends ControllerEnvironment, ReversibleWrites {
+export interface ControllerContext extends ControllerEnvironment, Writes {
   /**
-   * A cache that the setup has declared. It may be stale until `confirm` succeeds. A change to what the
-   * reconcile reads from it queues the key again, also if that was the absence of an object.
+   * A cache that the setup has declared. It may be stale, but not in a run whose irreversible writes are
+   * sent. A change to what the reconcile reads from it queues the key again, also if that was the absence of
+   * an object.
    */
   read<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): CacheView<Persisted<T>>
-  /**
-   * Returns the context for irreversible actions, if the caches that were read include every write that
-   * preceded this reconcile. Otherwise the reconcile must return without that action. The framework then
-   * updates those caches and runs the reconcile again at once, so anything that must not be repeated belongs
-   * after this call.
-   */
-  confirm(): ConfirmedContext | undefined
+  /** Like `read`, for a reconcile that can do without this kind. */
+  readIfLoaded<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): LoadedView<Persisted<T>>
+  /** `readIfLoaded` for a kind of `watchDiscovered`, in whichever version is served. */
+  readDiscovered(name: KindName): LoadedView<Persisted<ApiObject>> | 'not served'
   /**
    * State that is kept between the reconciles of this object or key. The function `create` is also the
-   * state's key, so pass the same function each time.
+   * state's key, so pass the same function each time. It returns a Map or a plain object, of which each
+   * run gets a shallow copy.
    */
-  memory<M>(create: () => M): M
+  memory<M extends object>(create: () => M): M
 }
-
-/** The context that `confirm` returns. Its writes fail an assertion if a further cache was read since. */
-export type ConfirmedContext = Omit<ControllerContext, 'client'> & ConfirmedWrites
 
 /**
  * The outcome of a reconcile, which may request a delayed requeue. One that throws is retried with backoff.
@@ -119,7 +126,7 @@ export interface ReconcileResult {
 interface Reconciler<Subject> {
   /** The label of its queue's metrics. */
   readonly name: string
-  /** The number of concurrent reconciles. Defaults to 5. */
+  /** The number of concurrent reconciles. Defaults to 5. Unless it is 1, it grows while all of them hang. */
   readonly workers?: number | undefined
   /** Never runs concurrently for one key. */
   readonly reconcile: (context: ControllerContext, subject: Subject) => Promise<ReconcileResult | void>

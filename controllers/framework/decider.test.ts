@@ -3,13 +3,15 @@ import { configMaps } from '../../lib/api/core/config-map.ts'
 import { nodes } from '../../lib/api/core/node.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { secrets } from '../../lib/api/core/secret.ts'
-import { jobs } from '../../lib/api/batch/job.ts'
+import { deepEqual } from '../../lib/api/meta/json.ts'
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
-import type { ConfigMap, Job, Node, Pod } from '../../lib/api/persisted.ts'
+import type { ConfigMap, Pod } from '../../lib/api/persisted.ts'
 import { type ApiObject, NextTerm } from '../../lib/client/index.ts'
 import { type ApiBackend, clientOf } from '../../lib/client/model/api-backend.ts'
 import { emptyClient } from '../../lib/client/model/discovery.ts'
 import { TestWorld } from '../../lib/client/testing/world.ts'
+import { sleep } from '../../lib/platform/clock.ts'
+import { confirmationMs } from './run.ts'
 import { createContext } from './context.ts'
 import type { ControllerContext, ControllerSetup } from './controller.ts'
 import { soleTerm } from '../../lib/client/leadership/term.ts'
@@ -55,8 +57,7 @@ function collectMaps(setup: ControllerSetup): void {
   setup.reconcileEach(configMaps, {
     name: 'maps',
     reconcile: async (context, map) => {
-      if (!context.read(secrets).get('default', map.metadata.name))
-        await context.confirm()?.delete(configMaps, map)
+      if (!context.read(secrets).get('default', map.metadata.name)) await context.delete(configMaps, map)
     },
   })
 }
@@ -73,7 +74,7 @@ t.test('an object is not deleted for an absence that only a stale cache shows', 
 
 /** Runs `meanwhile` when the Secrets have caught up, and their watch has then fallen silent. */
 async function changeDuringBarrier(meanwhile: (api: TestWorld['api']) => void) {
-  const seen: string[] = []
+  const seen: object[] = []
   const { world, api } = await setUp((setup) => {
     setup.watch(secrets)
     setup.watch(configMaps).addIndex('names', ({ data }) => Object.keys(data ?? {}))
@@ -82,23 +83,15 @@ async function changeDuringBarrier(meanwhile: (api: TestWorld['api']) => void) {
       reconcile: async (context) => {
         const maps = context.read(configMaps)
         const stored = context.read(secrets).list()
-        if (!context.confirm()) return
-        const found = [
-          maps.get('default', 'a') ?? [],
-          maps.list('default'),
-          maps.byIndex('names', 'x'),
-          stored,
-        ]
-        seen.push(
-          found
-            .map((some) =>
-              [some]
-                .flat()
-                .map(({ metadata }) => metadata.name)
-                .join(''),
-            )
-            .join(),
-        )
+        await context.irreversibly(() => {})
+        const namesOf = (objects: readonly ApiObject[]) => objects.map(({ metadata }) => metadata.name)
+        const views = {
+          byName: maps.get('default', 'a')?.metadata.name,
+          listed: namesOf(maps.list('default')),
+          indexed: namesOf(maps.byIndex('names', 'x')),
+          secrets: namesOf(stored),
+        }
+        if (!deepEqual(views, seen.at(-1))) seen.push(views)
       },
     })
   })
@@ -123,9 +116,9 @@ for (const isListed of [false, true])
         api.remove(configMaps, 'default', 'a')
         if (isListed) api.compact()
       })
-      const before = 'a,a,,'
-      const after = ',b,b,x'
-      t.same([...new Set(seen)], isListed ? [after] : [before, after])
+      const before = { byName: 'a', listed: ['a'], indexed: [], secrets: [] }
+      const after = { byName: undefined, listed: ['b'], indexed: ['b'], secrets: ['x'] }
+      t.same(seen, isListed ? [after] : [before, after])
     },
   )
 
@@ -145,7 +138,9 @@ t.test('a cache that cannot catch up stops only the controllers that read it, wh
   const collectNodes = (setup: ControllerSetup) =>
     setup.reconcileEach(nodes, {
       name: 'nodes',
-      reconcile: async ({ confirm }, node) => confirm()?.delete(nodes, node),
+      reconcile: async (context, node) => {
+        await context.delete(nodes, node)
+      },
     })
   const { world, api, running } = await setUp(collectMaps, collectNodes)
   api.silenceWatches(secrets)
@@ -160,42 +155,162 @@ t.test('a cache that cannot catch up stops only the controllers that read it, wh
   t.same([api.all(configMaps).length, running.stalls().size], [0, 0])
 })
 
-t.test('a deletion fails if the object has changed since it was judged', async (t) => {
+type Reconcile = (context: ControllerContext, map: ConfigMap, api: TestWorld['api']) => Promise<unknown>
+
+/** Runs `reconcile` for the ConfigMap `a`, which has a finalizer if `isHeld`, until nothing is left to do. */
+async function reconcileMap(reconcile: Reconcile, isHeld = false) {
+  const started = await setUp((setup) => {
+    setup.watch(secrets)
+    setup.reconcileEach(configMaps, {
+      name: 'maps',
+      when: ({ metadata }) => metadata.name === 'a',
+      reconcile: async (context, map) => {
+        await reconcile(context, map, started.api)
+      },
+    })
+  })
+  started.api.set(configMaps, {
+    ...mapOf('a'),
+    metadata: { name: 'a', finalizers: isHeld ? ['held'] : undefined },
+  })
+  await started.world.run(20_000)
+  return { ...started, map: started.api.get(configMaps, 'default', 'a') }
+}
+
+function touch(api: TestWorld['api'], fields: object = {}): void {
+  api.change(configMaps, 'default', 'a', (map) => ({
+    ...map,
+    metadata: { ...map.metadata, labels: { seen: String(api.version) }, ...fields },
+  }))
+}
+
+t.test('a deletion is planned again if the object has changed since it was judged', async (t) => {
+  const { map } = await reconcileMap(async (context, map, api) => {
+    if (map.metadata.labels) return
+    await context.irreversibly(() => touch(api))
+    await context.delete(configMaps, map)
+  })
+  t.ok(map?.metadata.labels)
+})
+
+t.test('an object that changes before every write is deleted all the same', async (t) => {
+  let attempts = 0
+  const { map } = await reconcileMap(async (context, map, api) => {
+    await context.irreversibly(() => touch(api))
+    attempts += 1
+    await context.delete(configMaps, map)
+  })
+  t.same([map, attempts], [undefined, 4])
+})
+
+t.test('a successor is not deleted in place of an object that kept changing', async (t) => {
+  let attempts = 0
+  const { map } = await reconcileMap(async (context, map, api) => {
+    if (map.data) return
+    await context.irreversibly(() => touch(api))
+    attempts += 1
+    if (attempts === 4) {
+      api.remove(configMaps, 'default', 'a')
+      api.set(configMaps, { ...mapOf('a'), data: { new: '' } })
+    }
+    await context.delete(configMaps, map)
+  })
+  t.same(map?.data, { new: '' })
+})
+
+t.test('an object that keeps changing loses its finalizer, but not one that was just added', async (t) => {
+  let attempts = 0
+  const { map } = await reconcileMap(async (context, map, api) => {
+    if (!map.metadata.finalizers?.includes('held')) return
+    await context.irreversibly(() => touch(api, attempts === 3 ? { finalizers: ['held', 'added'] } : {}))
+    attempts += 1
+    await context.removeFinalizer(configMaps, map, 'held')
+  }, true)
+  t.same(map?.metadata.finalizers, ['added'])
+})
+
+t.test('a write after the read of a further cache waits for that cache too', async (t) => {
+  const { map, fatalErrors } = await reconcileMap(async (context, map, api) => {
+    await context.irreversibly(() => {
+      if (api.get(secrets, 'default', 'a')) return
+      api.silenceWatches(secrets)
+      api.set(secrets, secretOf('a'))
+    })
+    if (!context.read(secrets).get('default', 'a')) await context.delete(configMaps, map)
+  })
+  t.ok(map)
+  t.same(fatalErrors, [])
+})
+
+t.test('the read of an undeclared cache is fatal', async (t) => {
+  const { fatalErrors } = await reconcileMap(async (context) => context.read(pods))
+  t.match(fatalErrors[0], /reads pods, so its start must call setup.watch/)
+})
+
+t.test('an update that removes a finalizer waits for the barrier, and one of data does not', async (t) => {
+  const ofData = await reconcileMap(async (context, map) => {
+    if (!map.data) await context.publish(configMaps, { ...map, data: { a: '' } })
+  }, true)
+  t.same([ofData.map?.data, ofData.bookmarks], [{ a: '' }, []])
+  const ofFinalizers = await reconcileMap(async (context, map) => {
+    const metadata = { ...map.metadata, finalizers: undefined }
+    if (map.metadata.finalizers) await context.publish(configMaps, { ...map, metadata })
+  }, true)
+  t.same([ofFinalizers.map?.metadata.finalizers, ofFinalizers.bookmarks], [undefined, ['configmaps']])
+})
+
+t.test('an interrupted run leaves no memory, even if it catches the interruption', async (t) => {
+  const newCounter = () => ({ count: 0 })
+  const counts: number[] = []
+  const { map } = await reconcileMap(async (context, map) => {
+    const memory = context.memory(newCounter)
+    memory.count += 1
+    counts.push(memory.count)
+    await context.delete(configMaps, map).catch(() => {})
+  })
+  t.same([map, counts], [undefined, [1, 1]])
+})
+
+t.test('a context that is kept after its reconcile can write nothing', async (t) => {
+  let kept: ControllerContext | undefined
+  const { map, api } = await reconcileMap(async (context) => {
+    await context.irreversibly(() => {})
+    kept = context
+  })
+  await t.rejects(async () => map && kept?.delete(configMaps, map), /a reconcile that has ended/)
+  t.equal(api.all(configMaps).length, 1)
+})
+
+t.test('a long series of writes stops when its reason has gone', async (t) => {
+  const { api } = await reconcileMap(async (context, _, api) => {
+    if (context.read(secrets).get('default', 'stop')) return
+    for (let index = 0; index < 100; index += 1) {
+      await context.create(secrets, {
+        ...secretOf(`s${index}`),
+        metadata: { namespace: 'default', name: `s${index}` },
+      })
+      api.silenceWatches(secrets)
+      if (index === 0) api.set(secrets, secretOf('stop'))
+      await sleep(context.platform.clock, confirmationMs / 10)
+    }
+  })
+  t.equal(api.all(secrets).length, 12)
+})
+
+t.test('keys whose requests hang do not keep another key waiting', async (t) => {
   const { world, api } = await setUp((setup) =>
     setup.reconcileEach(configMaps, {
       name: 'maps',
-      when: ({ data }) => data === undefined,
       reconcile: async (context, map) => {
-        const confirmed = context.confirm()
-        if (confirmed) api.set(configMaps, { ...mapOf('a'), data: { keep: 'me' } })
-        await confirmed?.delete(configMaps, map)
+        if (map.metadata.name === 'quick') await context.delete(configMaps, map)
+        else await sleep(context.platform.clock, 60_000, context.signal)
       },
     }),
   )
-  api.set(configMaps, mapOf('a'))
-  await world.run(1000)
-  t.same(api.get(configMaps, 'default', 'a')?.data, { keep: 'me' })
-})
-
-t.test('a write after the read of a further cache, and a read of an undeclared one, are fatal', async (t) => {
-  for (const [resource, message] of [
-    [secrets, /a read of secrets, which must precede confirm/],
-    [pods, /reads pods, so its start must call setup.watch/],
-  ] as const) {
-    const { world, api, fatalErrors } = await setUp((setup) => {
-      setup.watch(secrets)
-      const reconcile = async (context: ControllerContext, map: ConfigMap) => {
-        const confirmed = context.confirm()
-        confirmed?.read<ApiObject>(resource)
-        await confirmed?.delete(configMaps, map)
-      }
-      setup.reconcileEach(configMaps, { name: 'maps', reconcile })
-    })
-    api.set(configMaps, mapOf('a'))
-    await world.run(1)
-    t.match(fatalErrors[0], message)
-    t.equal(api.all(configMaps).length, 1)
-  }
+  for (let index = 0; index < 30; index += 1) api.set(configMaps, mapOf(`hung-${index}`))
+  api.set(configMaps, mapOf('quick'))
+  await world.run(3500)
+  t.notOk(api.get(configMaps, 'default', 'quick'))
 })
 
 t.test('the memory of an object passes neither to its successor nor beyond its deletion', async (t) => {
@@ -224,25 +339,15 @@ t.test('the memory of an object passes neither to its successor nor beyond its d
 })
 
 /** Never called. The type checker fails if one of these lines compiles. */
-export function needsConfirmation(context: ControllerContext, pod: Pod, node: Node, job: Job): unknown {
+export function hasNoOtherClient(context: ControllerContext, pod: Pod): unknown {
   return [
     // @ts-expect-error
-    context.delete(pods, pod),
+    context.config.client,
+    // @ts-expect-error
+    context.config.clientOf,
     // @ts-expect-error
     context.client.resource(pods).create(pod),
     // @ts-expect-error
-    context.client.resource(pods).patch('a', {}, { type: 'merge' }),
-    // @ts-expect-error
-    context.publish(pods, pod),
-    // @ts-expect-error
-    context.publish(jobs, job),
-    // @ts-expect-error
-    context.reportStatus(pods, pod),
-    // @ts-expect-error
-    context.reportStatus(nodes, node),
-    // @ts-expect-error
-    context.reportStatus(jobs, job),
-    // @ts-expect-error A deletion without the judged version does not exist at all.
-    context.confirm()?.client.resource(pods).delete('a'),
+    context.client.resource(pods).delete('a'),
   ]
 }

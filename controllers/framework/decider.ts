@@ -1,43 +1,29 @@
 /**
  * Runs reconciles, one at a time, and guarantees that an irreversible action rests on a state that is no
- * older than the reconcile that decided it (docs/decisions/caches.md).
+ * older than the reconcile that decided it (docs/decisions/caches.md, harness/spec/tla/Barrier.tla).
  *
- *   reconcile ── calls `confirm`, and returns ──► the caches that it read catch up ──► reconcile again
+ *   run ── its first irreversible write interrupts it ──► the caches that it read catch up ──► run again
  *
- * The second run reads a snapshot of those caches. If it reads a further one before it calls `confirm`, a
- * third follows. A reconcile that has nothing irreversible to do runs once, and sends no request for this.
+ * The second run reads a snapshot of those caches, and its writes are sent. `run.ts` says what else starts
+ * another run. A reconcile that has nothing irreversible to do runs once, and sends no request for this.
  */
-import type { Resource } from '../../lib/api/kind.ts'
-import { trusted } from '../../lib/api/meta/json.ts'
-import type { Persisted } from '../../lib/api/persisted.ts'
-import type { ApiClient, ApiObject, InformerScope } from '../../lib/client/index.ts'
-import { assert } from '../../lib/platform/assert.ts'
+import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
+import type { ApiClient, ApiObject } from '../../lib/client/index.ts'
+import { AssertionFailed } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { beginDecision } from '../../lib/platform/instrumentation/decisions.ts'
-import { confirmedWrites, readClient, reversibleWrites } from './clients.ts'
-import type {
-  ConfirmedContext,
-  ControllerContext,
-  ControllerEnvironment,
-  ReconcileResult,
-} from './controller.ts'
-import type { Reader } from './reads.ts'
-import { Snapshot, type TrackedCache } from './snapshot.ts'
+import type { ControllerCaches } from './caches.ts'
+import type { ControllerContext, ControllerEnvironment, ReconcileResult } from './controller.ts'
+import { readClient } from './read-client.ts'
+import { type KeyState, ReconcileRun, type RunSeries } from './run.ts'
+import { Snapshot } from './snapshot.ts'
+import { writesOf } from './writes.ts'
 
 /** What all workers of one controller share. */
 export interface DeciderOptions {
   readonly environment: ControllerEnvironment
   readonly api: ApiClient
-  readonly cacheOf: <T extends ApiObject>(
-    resource: Resource<T>,
-    scope?: InformerScope,
-  ) => TrackedCache<Persisted<T>>
-}
-
-/** What is kept about one key between its reconciles. A periodic task has no reader. */
-export interface KeyState {
-  readonly reader: Reader | undefined
-  readonly memory: Map<() => unknown, unknown>
+  readonly caches: ControllerCaches
 }
 
 /**
@@ -47,56 +33,14 @@ export interface KeyState {
 const afterCreateMs = 30_000
 
 export class Decider {
-  readonly #signal: AbortSignal
-  readonly #context: ControllerContext
+  readonly #options: DeciderOptions
+  readonly #environment: ControllerEnvironment
   readonly #snapshot = new Snapshot()
-  /** The caches that the current run has read outside the snapshot, with their resources. */
-  readonly #unconfirmed = new Map<TrackedCache<ApiObject>, string>()
-  #state: KeyState = { reader: undefined, memory: new Map() }
-  #wantsConfirmation = false
-  #hasCreated = false
 
   /** The simulation tells decisions apart by `signal`, so no other decider may have the same one. */
-  constructor({ environment, api, cacheOf }: DeciderOptions, signal: AbortSignal) {
-    this.#signal = signal
-    const hooks = {
-      signal,
-      beforeCreate: () => {
-        this.#hasCreated = true
-      },
-    }
-    this.#context = {
-      ...environment,
-      ...reversibleWrites(api, hooks),
-      signal,
-      client: readClient(api, signal),
-      read: (resource, scope) => {
-        const cache = cacheOf(resource, scope)
-        const undone = this.#snapshot.undoneIn(cache)
-        if (!undone) this.#unconfirmed.set(trusted(cache), resource.resource)
-        return cache.readers.viewFor(this.#state.reader, undone)
-      },
-      confirm: () => {
-        if (this.#unconfirmed.size === 0) return confirmed
-        this.#wantsConfirmation = true
-        return undefined
-      },
-      memory: (create) => {
-        const { memory } = this.#state
-        if (!memory.has(create)) memory.set(create, create())
-        return trusted(memory.get(create))
-      },
-    }
-    const beforeWrite = (): void =>
-      assert(
-        this.#unconfirmed.size === 0,
-        () =>
-          `a write follows a read of ${[...this.#unconfirmed.values()].join()}, which must precede confirm()`,
-      )
-    const confirmed: ConfirmedContext = {
-      ...this.#context,
-      ...confirmedWrites(api, { ...hooks, beforeWrite }),
-    }
+  constructor(options: DeciderOptions, signal: AbortSignal) {
+    this.#options = options
+    this.#environment = { ...options.environment, signal, client: readClient(options.api, signal) }
   }
 
   /** @throws what `reconcile` throws; ApiError if a cache cannot catch up; the signal's reason */
@@ -104,26 +48,69 @@ export class Decider {
     state: KeyState,
     reconcile: (context: ControllerContext) => Promise<ReconcileResult | void>,
   ): Promise<ReconcileResult> {
-    beginDecision(this.#signal)
-    this.#state = state
-    this.#hasCreated = false
+    const { signal, platform } = this.#environment
+    let hasCreated = false
+    const series: RunSeries = {
+      signal,
+      clock: platform.clock,
+      state,
+      snapshot: this.#snapshot,
+      lostRaces: new Map(),
+      onCreate: (object, refusal) => {
+        hasCreated ||= object.metadata.name !== undefined
+        if (refusal) this.#wakeOnQuotaChange(state, object)
+      },
+    }
+    beginDecision(signal)
+    state.reader?.clear()
     try {
-      for (let run = 1; ; run += 1) {
+      for (let count = 1; ; count += 1) {
+        const run = new ReconcileRun(series)
+        try {
+          const result = (await reconcile(this.#contextOf(run, state))) ?? {}
+          if (run.finish()) return hasCreated ? withRecheck(result) : result
+        } catch (error) {
+          if (run.finish() || error instanceof AssertionFailed) throw error
+        }
+        sometimes(
+          'controllers: a confirmed plan reads a further cache',
+          count > 1 && run.unconfirmed.size > 0,
+        )
+        beginDecision(signal)
+        // A change during the barrier need not queue the key: the next run sees it, or `release` reports it.
         state.reader?.clear()
-        this.#unconfirmed.clear()
-        this.#wantsConfirmation = false
-        const result = (await reconcile(this.#context)) ?? {}
-        if (!this.#wantsConfirmation) return this.#withRecheck(result)
-        sometimes('controllers: a confirmed plan reads a further cache', run > 1)
-        await this.#snapshot.take(this.#unconfirmed.keys(), this.#signal)
+        await this.#snapshot.take(run.unconfirmed, signal)
       }
     } finally {
       this.#snapshot.release(state.reader)
     }
   }
 
-  #withRecheck(result: ReconcileResult): ReconcileResult {
-    if (!this.#hasCreated || result.wait) return result
-    return { ...result, requeueAfterMs: Math.min(result.requeueAfterMs ?? afterCreateMs, afterCreateMs) }
+  #contextOf(run: ReconcileRun, { reader }: KeyState): ControllerContext {
+    const { api, caches } = this.#options
+    const environment = this.#environment
+    return {
+      ...environment,
+      ...writesOf(api, run),
+      recorder: (component) => run.recorder(environment.recorder(component)),
+      memory: (create) => run.memory(create),
+      read: (resource, scope) => run.read(resource, caches.declared(resource, scope)),
+      readIfLoaded: (resource, scope) => run.readIfLoaded(resource, caches.declared(resource, scope)),
+      readDiscovered: (name) => {
+        const kind = caches.discovered.named(name, reader)
+        return typeof kind === 'string' ? kind : run.readIfLoaded(kind.resource, kind.cache)
+      },
+    }
   }
+
+  /** A quota may have refused the object. Its next refund should not have to wait for the key's backoff. */
+  #wakeOnQuotaChange({ reader }: KeyState, { metadata: { namespace } }: ApiObject): void {
+    if (reader && namespace)
+      this.#options.caches.shared(resourceQuotas).readers.wakeOnChangeIn(namespace, reader)
+  }
+}
+
+function withRecheck(result: ReconcileResult): ReconcileResult {
+  if (result.wait) return result
+  return { ...result, requeueAfterMs: Math.min(result.requeueAfterMs ?? afterCreateMs, afterCreateMs) }
 }

@@ -8,8 +8,8 @@ import { isArray, isObject, valueAt } from '../../lib/api/meta/json.ts'
 import type { APIService } from '../../lib/api/persisted.ts'
 import { type ApiObject, keyOf, listAll } from '../../lib/client/index.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { ignoreNotFound } from './errors.ts'
-import type { ReadClient } from './clients.ts'
+
+import type { ReadClient } from './read-client.ts'
 
 export interface DiscoveredResource extends Resource {
   readonly verbs: readonly string[]
@@ -53,7 +53,11 @@ export async function discoverStoredResources(
   const apis = new Set(discovered.versions)
   const listed = new Set([...builtIn, ...resources.map(({ group, resource }) => `${resource}.${group}`)])
   for (const name of definitions.map(keyOf).filter((each) => !listed.has(each))) {
-    const definition = await ignoreNotFound(client.resource(customResourceDefinitions).get(name))
+    // The manager's own role may list every kind, but not get it.
+    const { items } = await client
+      .resource(customResourceDefinitions)
+      .list({ fieldSelector: `metadata.name=${name}` })
+    const [definition] = items
     if (!definition || !isConditionTrue(definition.status.conditions, 'Established')) continue
     const { group, names, scope, versions } = definition.spec
     const version = (versions.find(({ served }) => served) ?? versions[0])?.name ?? ''
@@ -118,4 +122,8 @@ function listAt(value: unknown, path: readonly string[]): readonly unknown[] {
 function textAt(value: unknown, path: readonly string[]): string {
   const found = isObject(value) ? valueAt(value, path) : undefined
   return typeof found === 'string' ? found : ''
+}
+
+export function isCollectable({ verbs }: { readonly verbs: readonly string[] }): boolean {
+  return ['list', 'watch', 'delete'].every((verb) => verbs.includes(verb))
 }

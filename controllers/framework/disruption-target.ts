@@ -4,20 +4,18 @@ import type { Pod } from '../../lib/api/persisted.ts'
 import type { PodCondition } from '../../lib/api/types.ts'
 import type { ControllerEnvironment } from './controller.ts'
 
+/** The pod's conditions with this DisruptionTarget. */
 export function withDisruptionTarget(
   context: ControllerEnvironment,
   pod: Pod,
   fields: Pick<PodCondition, 'status' | 'reason' | 'message'>,
-): Pod {
+): readonly PodCondition[] {
   const target: PodCondition = {
     type: 'DisruptionTarget',
     observedGeneration: trackedGeneration(context, pod),
     ...fields,
   }
-  return {
-    ...pod,
-    status: { ...pod.status, conditions: setCondition(pod.status.conditions, target, context.now()) },
-  }
+  return setCondition(pod.status.conditions, target, context.now())
 }
 
 /** The `observedGeneration` for a pod's status, in the releases that have it. */

@@ -14,6 +14,11 @@ export function throwIfFailed(error: unknown): void {
   if (error !== undefined) throw error
 }
 
+/** A 404 that names no object says only that the path is not served, as after a CRD has dropped a version. */
+export function isObjectNotFound(error: unknown): boolean {
+  return error instanceof ApiError && isNotFound(error) && Boolean(error.status.details?.name)
+}
+
 /** Treats NotFound as success. */
 export async function ignoreNotFound<T>(work: Promise<T>): Promise<T | undefined> {
   try {
@@ -25,8 +30,8 @@ export async function ignoreNotFound<T>(work: Promise<T>): Promise<T | undefined
 }
 
 /**
- * Returns false if the object has changed or gone since it was read. That is no failure, because the change
- * queues the key again.
+ * Returns false if the object has changed or gone since it was read. It lets a reconcile go on with other
+ * objects. A reconcile that writes only one needs no such wrapper, because a conflict queues its key again.
  */
 export async function unlessChanged(write: Promise<unknown>): Promise<boolean> {
   try {

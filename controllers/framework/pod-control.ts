@@ -1,7 +1,7 @@
 /**
  * Creates and deletes the pods of ReplicaSets, Jobs and DaemonSets.
  *
- * Kubernetes counts the writes that it expects to see in its cache. Here a confirmed cache has all writes
+ * Kubernetes counts the writes that it expects to see in its cache. Here the barrier shows all writes
  * that were acknowledged, so only a creation whose response was lost must be remembered.
  * Source: Kubernetes pkg/controller/controller_utils.go (RealPodControl).
  */
@@ -16,8 +16,7 @@ import type { ApiObject } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
-import type { ConfirmedContext, ControllerContext } from './controller.ts'
-import { unlessChanged } from './errors.ts'
+import type { ControllerContext } from './controller.ts'
 import { inBatches, slowStart } from './slow-start.ts'
 
 /** The maximum number of pods created or deleted per reconcile (upstream's BurstReplicas). */
@@ -85,17 +84,17 @@ export interface PodOwner {
 
 /** Creates pods in slow-start batches. Returns the first error. */
 export async function createPods(
-  context: ConfirmedContext,
+  context: ControllerContext,
   { owner, component }: PodOwner,
   pods: readonly Unsaved<Pod>[],
 ): Promise<unknown> {
   const { random, clock } = context.platform
   const recorder = context.recorder(component)
-  const resource = context.client.resource(podResource, owner.metadata.namespace)
+
   const errors = await slowStart(pods, async (pod) => {
     const name = pod.metadata.name ?? generateName(pod.metadata.generateName ?? '', random)
     try {
-      await createNamed(() => resource.create({ ...pod, metadata: { ...pod.metadata, name } }))
+      await createNamed(() => context.create(podResource, { ...pod, metadata: { ...pod.metadata, name } }))
       recorder.event(owner, 'Normal', 'SuccessfulCreate', `Created pod: ${name}`)
     } catch (error) {
       sometimes('controllers: the response to a pod creation is lost', isUncertain(error))
@@ -124,16 +123,16 @@ async function createNamed(create: () => Promise<unknown>): Promise<void> {
   }
 }
 
-/** Deletes the pods that have not changed since they were read. Returns the first error. */
+/** Returns the first error. */
 export async function deletePods(
-  context: ConfirmedContext,
+  context: ControllerContext,
   { owner, component }: PodOwner,
   pods: readonly Pod[],
 ): Promise<unknown> {
   const recorder = context.recorder(component)
   const errors = await inBatches(pods, async (pod) => {
     try {
-      if (await unlessChanged(context.delete(podResource, pod)))
+      if (await context.delete(podResource, pod))
         recorder.event(owner, 'Normal', 'SuccessfulDelete', `Deleted pod: ${pod.metadata.name}`)
     } catch (error) {
       recorder.event(owner, 'Warning', 'FailedDelete', `Error deleting: ${messageOf(error)}`)

@@ -27,6 +27,9 @@ export interface CacheView<T> {
   only(part: (object: T) => unknown): CacheView<T>
 }
 
+/** A cache, or why it proves nothing. The key is woken when that changes. */
+export type LoadedView<T> = CacheView<T> | 'loading' | 'unavailable'
+
 /** For `only`: creations and deletions wake the key, and updates do not. */
 export const existence = ({ metadata }: ApiObject): unknown => metadata.uid
 /** For `only`: no change wakes the key. */
@@ -51,7 +54,24 @@ export class Reader {
   }
 }
 
-/** By key, each object before its first hidden change, and after its last. */
+/** The readers that depend on something other than objects, such as the state of a cache. */
+export class ReaderSet {
+  readonly #readers = new Set<Reader>()
+
+  add(reader: Reader | undefined): void {
+    if (!reader) return
+    this.#readers.add(reader)
+    reader.onClear(() => this.#readers.delete(reader))
+  }
+
+  wake(): void {
+    for (const reader of this.#readers) reader.wake()
+  }
+}
+
+/**
+ * For each object that has changed since the snapshot: its version in the snapshot, and its latest version.
+ */
 export type Undone<T> = ReadonlyMap<string, Pick<CacheChange<T>, 'before' | 'after'>>
 
 interface Read<T> {
@@ -115,6 +135,11 @@ export class CacheReaders<T extends ApiObject> {
         select(this.#cache.byIndex(index, value), this.#byIndex.get(index), value, where),
       only: (narrower) => this.viewFor(reader, undone, narrower),
     }
+  }
+
+  /** Records a read of the namespace, also if the cache is not loaded yet. */
+  wakeOnChangeIn(namespace: string, reader: Reader): void {
+    record(this.#byNamespace, namespace, { reader, where: undefined, part: undefined })
   }
 
   /** Wakes `reader` if its view has hidden a change that concerns it. */

@@ -8,7 +8,7 @@ import { isArray, valueAt } from '../../lib/api/meta/json.ts'
 import { parseApiVersion } from '../../lib/api/meta/owner.ts'
 import { isNotFound } from '../../lib/api/meta/status.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { ReadClient } from './clients.ts'
+import type { ReadClient } from './read-client.ts'
 
 /** Undefined when the server has no such kind. @throws ApiError, NetworkError */
 export async function findResource(
@@ -20,18 +20,6 @@ export async function findResource(
   const known = commonKinds.find((each) => each.group === group && each.kind === kind)
   if (known || group === '') return known
   return (await discover(client, { group, version })).find((each) => each.kind === kind)
-}
-
-/** Finds a non-built-in resource by its plural name, in the preferred version. */
-export async function findResourceNamed(
-  client: ReadClient,
-  { group, resource }: { readonly group: string; readonly resource: string },
-): Promise<Resource | undefined> {
-  if (group === '') return undefined
-  const preferred = valueAt(await readIfThere(client, `/apis/${group}`), ['preferredVersion', 'version'])
-  if (typeof preferred !== 'string') return undefined
-  const found = await discover(client, { group, version: preferred })
-  return found.find((each) => each.resource === resource)
 }
 
 async function discover(

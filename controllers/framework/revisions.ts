@@ -23,8 +23,7 @@ import type { PodTemplateSpec } from '../../lib/api/types.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { adoptAndRelease, compareTexts } from './adoption.ts'
-import type { ConfirmedContext, ControllerContext } from './controller.ts'
-import { unlessChanged } from './errors.ts'
+import type { ControllerContext } from './controller.ts'
 import { templateOf, templatePatch } from './template-patch.ts'
 
 /** The label that records a pod's revision. */
@@ -58,7 +57,7 @@ export interface History {
 
 /**
  * Adopts the owner's revisions, and makes sure that the newest has its template. Returns undefined if the
- * reconcile must end: it is not confirmed, or it has counted a collision of names in the owner's status.
+ * reconcile must end: it has changed an owner, or has counted a collision of names in the owner's status.
  * @throws ApiError, NetworkError
  */
 export async function syncHistory<O extends Unsaved<DaemonSet | StatefulSet>>(
@@ -84,15 +83,14 @@ export async function syncHistory<O extends Unsaved<DaemonSet | StatefulSet>>(
       : undefined
   sometimes('revisions: the name of a new revision is taken', holder !== undefined)
   if (holder && isSameData(holder, plan.revision)) return { known, latest: holder }
-  const client = context.confirm()?.client
-  if (!client) return undefined
+
   if (holder) {
     const status = { ...emptyStatus, ...owner.status, collisionCount: (collisionCount ?? 0) + 1 }
-    await client.resource(resource, namespace).updateStatus({ ...owner, status })
+    await context.updateStatus(resource, { ...owner, status })
     return undefined
   }
-  const revisions = client.resource(controllerRevisions, namespace)
-  return { known, latest: await revisions[plan.type === 'create' ? 'create' : 'update'](plan.revision) }
+  const write = plan.type === 'create' ? context.create : context.update
+  return { known, latest: await write(controllerRevisions, plan.revision) }
 }
 
 /** Finds, renumbers or creates the revision for the current template. Pure. */
@@ -173,8 +171,8 @@ export function surplusRevisions(
 
 /** @throws ApiError, NetworkError */
 export async function deleteRevisions(
-  context: ConfirmedContext,
+  context: ControllerContext,
   revisions: readonly ControllerRevision[],
 ): Promise<void> {
-  for (const revision of revisions) await unlessChanged(context.delete(controllerRevisions, revision))
+  for (const revision of revisions) await context.delete(controllerRevisions, revision)
 }

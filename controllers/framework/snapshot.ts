@@ -9,11 +9,20 @@ import { trusted } from '../../lib/api/meta/json.ts'
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { ApiObject, CacheChange, SharedInformer } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import type { CacheReaders, Reader, Undone } from './reads.ts'
+import { CacheReaders, type Reader, ReaderSet, type Undone } from './reads.ts'
 
 export interface TrackedCache<T extends ApiObject> {
   readonly informer: SharedInformer<T>
   readonly readers: CacheReaders<T>
+  readonly stateReaders: ReaderSet
+  /** An extension server has the objects, so their versions are not revisions of the store. */
+  isAggregated: boolean
+}
+
+export function trackedCache<T extends ApiObject>(informer: SharedInformer<T>): TrackedCache<T> {
+  const stateReaders = new ReaderSet()
+  informer.onStateChange(() => stateReaders.wake())
+  return { informer, readers: new CacheReaders(informer.stale), stateReaders, isAggregated: false }
 }
 
 /**
@@ -38,12 +47,10 @@ export class Snapshot {
     const caches = [...this.#recordings.keys(), ...further]
     for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
       this.release(undefined)
-      for (const cache of caches) this.#recordings.set(cache, new Recording(cache.informer))
+      for (const cache of caches) this.#recordings.set(cache, new Recording(cache))
       await Promise.all(caches.map(({ informer }) => informer.current(signal)))
-      // The cache of a kind that is not served has the version 0, and stays empty.
-      const revision = Math.min(
-        ...caches.map(({ informer }) => Number(informer.stale.resourceVersion()) || Infinity),
-      )
+      const stored = caches.filter(({ isAggregated }) => !isAggregated)
+      const revision = Math.min(...stored.map(({ informer }) => Number(informer.stale.resourceVersion())))
       const recordings = [...this.#recordings.values()]
       const isExact = recordings.every((recording) => recording.canReturnTo(revision))
       sometimes('controllers: a list makes the caches catch up again', !isExact)
@@ -69,8 +76,11 @@ class Recording {
   /** Undefined after `returnTo`, when every further change is undone at once. */
   #changes: CacheChange<ApiObject>[] | undefined = []
 
-  constructor(informer: SharedInformer<ApiObject>) {
-    this.stop = informer.record((change) => (this.#changes ? this.#changes.push(change) : this.#undo(change)))
+  constructor({ informer, isAggregated }: TrackedCache<ApiObject>) {
+    this.stop = informer.record((change) => {
+      if (!this.#changes) this.#undo(change)
+      else if (!isAggregated) this.#changes.push(change)
+    })
   }
 
   canReturnTo(revision: number): boolean {

@@ -13,12 +13,17 @@ import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { pollingClock, sleep } from '../../lib/platform/clock.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import { StallRecord } from '../../lib/platform/timeouts/liveness.ts'
+import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
 import type { ControllerContext, ControllerPlatform, KeyReconciler } from './controller.ts'
-import { Decider, type DeciderOptions, type KeyState } from './decider.ts'
+import { Decider, type DeciderOptions } from './decider.ts'
 import { KeyRateLimiter } from './key-rate-limiter.ts'
 import { Reader } from './reads.ts'
+import type { KeyState } from './run.ts'
 
 const workersDefault = 5
+/** If every worker is busy and none finishes for this long, their number doubles, up to `workersMax`. */
+const hungMs = 1000
+const workersMax = 100
 /** A task with a shorter period polls for changes. One with a longer period waits for objects to age. */
 const pollPeriodMsMax = 60_000
 
@@ -40,28 +45,66 @@ export class QueueWorkers {
   readonly #queue: WorkQueue
   readonly #reconciler: KeyReconciler
   readonly #states = new Map<string, QueuedKey>()
+  readonly #limiter: KeyRateLimiter
+  readonly #usualCount: number
+  #workerCount = 0
+  #busyCount = 0
+  #finishedCount = 0
+  #isWatchingForHang = false
 
   constructor(options: LoopOptions, queue: WorkQueue, reconciler: KeyReconciler) {
     this.#options = options
     this.#queue = queue
     this.#reconciler = reconciler
+    this.#limiter = new KeyRateLimiter(options.environment.platform.clock)
+    this.#usualCount = reconciler.workers ?? workersDefault
   }
 
   start(): void {
-    const { name, workers = workersDefault } = this.#reconciler
-    const limiter = new KeyRateLimiter(this.#options.environment.platform.clock)
-    for (let worker = 0; worker < workers; worker += 1) {
-      runDecider(this.#options, `${name} worker ${worker}`, async (decider, signal) => {
-        for (;;) {
-          const key = await this.#queue.next()
-          if (key === undefined || signal.aborted) return
-          const waitMs = limiter.admit(key)
-          if (waitMs === 0) await this.#work(decider, key, signal)
-          else this.#queue.addAfter(key, waitMs)
-          this.#queue.done(key)
-        }
-      })
+    this.#addWorkers(this.#usualCount)
+  }
+
+  #addWorkers(count: number): void {
+    for (let added = 0; added < count; added += 1) {
+      this.#workerCount += 1
+      runDecider(this.#options, `${this.#reconciler.name} worker`, (decider, signal) =>
+        this.#loop(decider, signal),
+      )
     }
+  }
+
+  /** Takes keys until more workers are idle than the queue usually has. */
+  async #loop(decider: Decider, signal: AbortSignal): Promise<void> {
+    do {
+      const key = await this.#queue.next()
+      if (key === undefined || signal.aborted) return
+      this.#busyCount += 1
+      this.#watchForHang()
+      const waitMs = this.#limiter.admit(key)
+      if (waitMs === 0) await this.#work(decider, key, signal)
+      else this.#queue.addAfter(key, waitMs)
+      this.#busyCount -= 1
+      this.#finishedCount += 1
+      this.#queue.done(key)
+    } while (this.#workerCount - this.#busyCount <= this.#usualCount)
+    this.#workerCount -= 1
+  }
+
+  /**
+   * Keeps the keys whose requests hang, as in one namespace with a broken webhook, from delaying all others.
+   */
+  #watchForHang(): void {
+    if (this.#isWatchingForHang || this.#busyCount < this.#workerCount || this.#usualCount === 1) return
+    const { environment, tasks } = this.#options
+    const finishedCount = this.#finishedCount
+    this.#isWatchingForHang = true
+    tasks.run(`${this.#reconciler.name} hang`, async (signal) => {
+      await sleep(stretched(environment.platform.clock), hungMs, signal)
+      this.#isWatchingForHang = false
+      const isHung = this.#finishedCount === finishedCount && this.#busyCount === this.#workerCount
+      if (isHung) this.#addWorkers(Math.min(this.#workerCount, workersMax - this.#workerCount))
+      if (this.#workerCount < workersMax) this.#watchForHang()
+    })
   }
 
   /** Reconciles one key, then forgets it, requeues it, or retries it with backoff. */

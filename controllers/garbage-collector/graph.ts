@@ -73,6 +73,13 @@ export class OwnerGraph {
       .filter(isDefined)
   }
 
+  /**
+   * The objects that refer to one of these owners. Unlike `dependentsOf`, it works for deleted owners too.
+   */
+  referringTo(uids: readonly string[]): readonly GraphNode[] {
+    return [...this.#nodes.values()].filter(({ owners }) => owners.some(({ uid }) => uids.includes(uid)))
+  }
+
   /** Adds or updates an object. */
   put(object: Identified<ApiObject>): GraphEffects {
     const toDelete: string[] = []

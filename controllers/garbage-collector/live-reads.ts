@@ -1,18 +1,16 @@
-/** The reads that prove an absence to the garbage collector: of an owner, or of further dependents. */
+/** The kinds that the garbage collector follows, and the read that proves the absence of an object. */
 import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
 import { apiServices } from '../../lib/api/apiregistration/api-service.ts'
 import { commonKinds, findKind } from '../../lib/api/catalog.ts'
 import type { Kind, KubeObject, Resource } from '../../lib/api/kind.ts'
-import { ApiError, isNotFound, serviceUnavailable } from '../../lib/api/meta/status.ts'
+import { isNotFound } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import { listAll } from '../../lib/client/index.ts'
-import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import type { ReadClient } from '../framework/clients.ts'
-import { discoverStoredResources } from '../framework/discovered-resources.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
-import { inBatches } from '../framework/slow-start.ts'
-import { type Identity, identityOf } from './graph.ts'
+import type { ReadClient } from '../framework/read-client.ts'
+import { isCollectable } from '../framework/discovered-resources.ts'
+import { ignoreNotFound, isObjectNotFound } from '../framework/errors.ts'
+import { type Identity } from './graph.ts'
 
 /** Reads the live object; undefined if it was deleted or recreated with another uid. */
 export async function readLive(
@@ -32,64 +30,12 @@ export async function readLive(
   }
 }
 
-/** A 404 that names no object says only that the path is not served, as after a CRD has dropped a version. */
-export function isObjectNotFound(error: unknown): boolean {
-  return error instanceof ApiError && isNotFound(error) && Boolean(error.status.details?.name)
-}
-
 async function isKindRemoved(client: ReadClient, { group, version, resource }: Resource): Promise<boolean> {
   if (findKind(group, version, resource)) return false
   if (await ignoreNotFound(client.resource(customResourceDefinitions).get(`${resource}.${group}`)))
     return false
   const { items } = await listAll(client.resource(apiServices))
   return !items.some(({ spec }) => spec.service && spec.group === group)
-}
-
-export interface Dependent {
-  readonly kind: Resource
-  readonly identity: Identity
-}
-
-export interface Dependents {
-  /** By their owner's uid. */
-  readonly byOwner: ReadonlyMap<string, readonly Dependent[]>
-  /** The discovered kinds and APIs that could not be listed, and may have further dependents. */
-  readonly unreadable: readonly string[]
-}
-
-/**
- * Lists `common` and every discovered kind in a namespace, or else in the cluster.
- * @throws ApiError or NetworkError if discovery or the list of a common kind fails
- */
-export async function listDependents(
-  client: ReadClient,
-  namespace: string | undefined,
-  common: readonly Resource[] = collectedKinds(commonKinds),
-): Promise<Dependents> {
-  const { resources, unknown } = await discoverStoredResources(client)
-  const kinds: readonly Resource[] = [...common, ...resources.filter(isCollectable)].filter(
-    ({ namespaced }) => namespaced || namespace === undefined,
-  )
-  const byOwner = new Map<string, Dependent[]>()
-  const unreadable = [...unknown]
-  const errors = await inBatches(kinds, async (kind) => {
-    const { items } = await listAll(client.resource(kind, namespace), { isMetadataOnly: true }).catch(
-      (error: unknown) => {
-        const name = [kind.resource, kind.group].filter(Boolean).join('.')
-        if (common.includes(kind)) throw serviceUnavailable(`cannot list ${name}: ${messageOf(error)}`)
-        unreadable.push(name)
-        return { items: [] }
-      },
-    )
-    for (const item of items)
-      for (const { uid } of item.metadata.ownerReferences ?? []) {
-        const dependents = byOwner.get(uid) ?? []
-        dependents.push({ kind, identity: identityOf(item) })
-        byOwner.set(uid, dependents)
-      }
-  })
-  if (errors.length > 0) throw errors[0]
-  return { byOwner, unreadable }
 }
 
 export function isCommon({ group, resource }: Resource): boolean {
@@ -104,8 +50,4 @@ export function collectedKinds(kinds: readonly Kind[]): readonly Kind[] {
     seen.add(kind.storagePath)
     return true
   })
-}
-
-export function isCollectable({ verbs }: { readonly verbs: readonly string[] }): boolean {
-  return ['list', 'watch', 'delete'].every((verb) => verbs.includes(verb))
 }

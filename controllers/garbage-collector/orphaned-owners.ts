@@ -12,8 +12,8 @@ import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { ConfigMap, Pod } from '../../lib/api/persisted.ts'
 import { coalesceReads, listAll } from '../../lib/client/index.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
-import type { ReadClient } from '../framework/clients.ts'
-import type { ConfirmedContext } from '../framework/controller.ts'
+import type { ReadClient } from '../framework/read-client.ts'
+import type { ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 
 const metadata = { namespace: 'kube-system', name: 'skedia-orphaned-owners' }
@@ -37,7 +37,7 @@ export class OrphanedOwners {
   }
 
   /** Refuses during an upgrade, while a controller-manager that ignores the record could take over. */
-  async add(context: ConfirmedContext, uid: string, unreadable: readonly string[]): Promise<void> {
+  async add(context: ControllerContext, uid: string, unreadable: readonly string[]): Promise<void> {
     const older = (await listAll(this.#client.resource(pods, metadata.namespace))).items.find(ignoresRecord)
     if (older)
       throw serviceUnavailable(
@@ -46,19 +46,18 @@ export class OrphanedOwners {
     await this.#change(context, (uids) => [...uids, uid])
   }
 
-  remove(context: ConfirmedContext, done: ReadonlySet<string>): Promise<void> {
+  remove(context: ControllerContext, done: ReadonlySet<string>): Promise<void> {
     return this.#change(context, (uids) => uids.filter((uid) => !done.has(uid)))
   }
 
-  #change(context: ConfirmedContext, edit: (uids: readonly string[]) => readonly string[]): Promise<void> {
-    const maps = context.client.resource(configMaps, metadata.namespace)
+  #change(context: ControllerContext, edit: (uids: readonly string[]) => readonly string[]): Promise<void> {
     return this.#writer.run(async () => {
       const stored = await this.#read()
       const uids = edit(Object.keys(stored?.data ?? {}))
       const data = Object.fromEntries(uids.map((uid) => [uid, '']))
       if (uids.length > 0) {
-        if (stored) await maps.update({ ...stored, data })
-        else await maps.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata, data })
+        if (stored) await context.update(configMaps, { ...stored, data })
+        else await context.create(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata, data })
       } else if (stored) await context.delete(configMaps, stored)
     }, context.signal)
   }

@@ -1,32 +1,35 @@
 /**
  * The deletion of an owner with the orphan policy. A dependent that kept its reference would be deleted, so
- * this lists every kind, and records the owner if one is unreadable (`orphaned-owners.ts`).
+ * every kind must catch up. If a discovered kind cannot, the owner is recorded (`orphaned-owners.ts`).
  */
+import { commonKinds } from '../../lib/api/catalog.ts'
 import { configMaps } from '../../lib/api/core/config-map.ts'
-import { ApiError, isConflict } from '../../lib/api/meta/status.ts'
+import { ApiError, isConflict, serviceUnavailable } from '../../lib/api/meta/status.ts'
 import { keyOf, objectKey } from '../../lib/client/index.ts'
-import type {
-  ConfirmedContext,
-  ControllerContext,
-  ControllerSetup,
-  ReconcileResult,
-} from '../framework/controller.ts'
-import { type Collector, discoveryMs, kindOf, warn } from './collector.ts'
+import { kindWaitMs, type Patience, resourceName } from '../framework/all-kinds.ts'
+import type { ControllerContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
+import { discoveryMs } from '../framework/discovered-kinds.ts'
+import type { Collector } from './collector.ts'
 import { type Identity, orphanFinalizer } from './graph.ts'
-import { type Dependent, listDependents, readLive } from './live-reads.ts'
-import { removeFinalizer, removeOwners } from './metadata-patches.ts'
+import { warn } from './kind-resolver.ts'
+import { isCommon, readLive } from './live-reads.ts'
+import { removeOwners } from './metadata-patches.ts'
 import { orphanedOwnersKey } from './orphaned-owners.ts'
+
+/** The record protects the dependents of a missing kind, so the deletion need not wait for long. */
+const orphanPatience: Patience = { purpose: 'an orphan deletion', waitMs: 2000, listsAggregated: true }
+const recordPatience: Patience = { ...orphanPatience, waitMs: kindWaitMs }
+const commonNames = new Set(commonKinds.map(resourceName))
 
 /** Removes the owner's reference from its dependents, then removes its orphan finalizer. */
 export async function orphan(
-  unconfirmed: ControllerContext,
+  context: ControllerContext,
   collector: Collector,
   uid: string,
 ): Promise<ReconcileResult | void> {
   const node = collector.graph.get(uid)
-  const kind = node?.isOrphaning ? kindOf(collector, node.identity, uid) : undefined
-  const context = unconfirmed.confirm()
-  if (!node || !kind || !context) return
+  const kind = node?.isOrphaning ? await collector.resolver.resolve(node.identity, uid) : undefined
+  if (!node || !kind) return
   const readOwner = async () => {
     const live = await readLive(context.client, kind, node.identity)
     return live?.metadata.deletionTimestamp && live.metadata.finalizers?.includes(orphanFinalizer)
@@ -44,61 +47,56 @@ export async function orphan(
     return { wait: `the deletion of ${kind.kind} ${objectKey(namespace, name)} ${state}` }
   }
   const live = await readOwner()
-  if (live) await removeFinalizer(context, { kind, live }, orphanFinalizer)
+  if (live) await context.removeFinalizer(kind, live, orphanFinalizer)
 }
 
 async function releaseDependents(
-  context: ConfirmedContext,
+  context: ControllerContext,
   collector: Collector,
   owner: Identity,
 ): Promise<void> {
-  const { uid, namespace } = owner
   // Reports that the dependents are unknown. As in Kubernetes, a refused write to one gets no Event.
   const reportUnknown = (error: unknown): never => {
-    if (error instanceof ApiError && !isConflict(error))
-      warn(
-        context,
-        owner,
-        'DependentsUnknown',
-        `the deletion waits until its dependents can be orphaned: ${error.message}`,
-      )
+    if (error instanceof ApiError && !isConflict(error)) {
+      const message = `the deletion waits until its dependents can be orphaned: ${error.message}`
+      warn(context, owner, 'DependentsUnknown', message)
+    }
     throw error
   }
-  const { byOwner, unreadable } = await collector.listDependents(namespace).catch(reportUnknown)
-  const listed = byOwner.get(uid) ?? []
-  for (const dependent of listed) await release(context, dependent, uid)
-  // The graph has the dependents created since the lists. As in Kubernetes, if one of its dependents cannot
-  // be read, the deletion waits.
-  const released = new Set(listed.map(({ identity }) => identity.uid))
-  for (const { identity } of collector.graph.dependentsOf(uid)) {
-    const kind = released.has(identity.uid) ? undefined : kindOf(collector, identity, identity.uid)
-    if (kind) await release(context, { kind, identity }, uid)
-  }
-  if (unreadable.length > 0) await collector.orphaned.add(context, uid, unreadable).catch(reportUnknown)
+  const missing = await collector.kinds.catchUp(orphanPatience).catch(reportUnknown)
+  // The record does not protect the common kinds, because each of their deletions would have to read it.
+  const common = missing.find((name) => commonNames.has(name))
+  if (common) reportUnknown(serviceUnavailable(`cannot list ${common}`))
+  // As in Kubernetes, the deletion waits if a known dependent cannot be read.
+  for (const { identity } of collector.graph.dependentsOf(owner.uid))
+    await release(context, collector, identity, [owner.uid])
+  if (missing.length > 0) await collector.orphaned.add(context, owner.uid, missing).catch(reportUnknown)
 }
 
 async function release(
-  context: ConfirmedContext,
-  { kind, identity }: Dependent,
-  ownerUid: string,
+  context: ControllerContext,
+  { resolver }: Collector,
+  dependent: Identity,
+  ownerUids: readonly string[],
 ): Promise<void> {
-  const live = await readLive(context.client, kind, identity)
-  if (live?.metadata.ownerReferences?.some(({ uid }) => uid === ownerUid))
-    await removeOwners(context, { kind, live }, [ownerUid])
+  const kind = await resolver.resolve(dependent, dependent.uid)
+  const live = kind && (await readLive(context.client, kind, dependent))
+  if (kind && live?.metadata.ownerReferences?.some(({ uid }) => ownerUids.includes(uid)))
+    await removeOwners(context, { kind, live }, ownerUids)
 }
 
-/** Finishes the orphaning of the recorded owners once every kind can be listed, and then forgets them. */
-export function followOrphanedOwners(setup: ControllerSetup, { found, orphaned }: Collector): void {
-  const reconcile = async (unconfirmed: ControllerContext): Promise<ReconcileResult | void> => {
-    // Wait without listing the other kinds again and again, because an API can be unavailable for months.
-    if (!found.areAllListed) return { requeueAfterMs: discoveryMs }
-    const context = unconfirmed.confirm()
-    if (!context) return
+/** Finishes the orphaning of the recorded owners once every kind can be read, and then forgets them. */
+export function followOrphanedOwners(setup: ControllerSetup, collector: Collector): void {
+  const { kinds, orphaned, graph, resolver } = collector
+  const reconcile = async (context: ControllerContext): Promise<ReconcileResult | void> => {
+    // Wait without any request, because an API can be unavailable for months.
+    if (kinds.hasOutage) return { requeueAfterMs: discoveryMs }
     const uids = await orphaned.list()
-    const { byOwner, unreadable } = await listDependents(context.client, undefined, [])
-    if (unreadable.length > 0) return { requeueAfterMs: discoveryMs }
-    for (const uid of uids)
-      for (const dependent of byOwner.get(uid) ?? []) await release(context, dependent, uid)
+    if ((await kinds.catchUp(recordPatience)).length > 0) return { requeueAfterMs: discoveryMs }
+    for (const { identity } of graph.referringTo(uids)) {
+      const kind = await resolver.resolve(identity, identity.uid)
+      if (kind && !isCommon(kind)) await release(context, collector, identity, uids)
+    }
     await orphaned.remove(context, new Set(uids))
   }
   setup.reconcileEach(configMaps, {

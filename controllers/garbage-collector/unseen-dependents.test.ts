@@ -128,33 +128,26 @@ t.test('a kind that stays unreadable holds up only foreground deletions, for 30 
   }
   await world.run(5000)
   t.same(names(), ['foreground', 'foreground-child', 'orphan-child'])
-  t.match(waitsOf(world), [/first list of Widget.example.com/])
+  t.match(waitsOf(world), ['a foreground deletion waits up to 30 s for widgets.example.com'])
   await world.run(27_000)
   t.same(names(), ['orphan-child'])
   t.same(waitsOf(world), [])
 })
 
-t.test('lists that succeed in other namespaces do not prolong the wait in a broken one', async (t) => {
+t.test('a foreground deletion does not wait for a kind that has been unreadable for long', async (t) => {
   const world = await started()
   const { api } = world
+  api.serve = failing(/\/widgets\?/)
   define(world)
-  api.set(namespaces, { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'healthy' } })
-  await world.run(3000)
-  api.serve = failing(/\/default\/widgets\?/)
-  put(world, maps, 'owner')
+  await world.run(300_000)
+  put(world, maps, 'child', put(world, maps, 'owner'))
   api.delete(maps, 'default', 'owner', { propagationPolicy: 'Foreground' })
-  for (let seconds = 4; seconds <= 40; seconds += 4) {
-    api.set(maps, { apiVersion: 'v1', kind: 'ConfigMap', metadata: { namespace: 'healthy', name: 'other' } })
-    api.delete(maps, 'healthy', 'other', { propagationPolicy: 'Foreground' })
-    await world.run(4000)
-    t.notOk(api.get(maps, 'healthy', 'other'))
-    if (seconds < 30) t.ok(api.get(maps, 'default', 'owner'))
-  }
-  t.notOk(api.get(maps, 'default', 'owner'))
+  await world.run(1000)
+  t.same(api.all(maps), [])
 })
 
 for (const depth of ['a dependent', "a dependent's dependent"])
-  t.test(`a failed list does not prove that ${depth} is absent, even long after an outage`, async (t) => {
+  t.test(`a failed list does not prove that ${depth} is absent, also after an earlier outage`, async (t) => {
     const world = await started()
     const { api } = world
     const brokenWatch = failing(/\/widgets\?watch/)
@@ -166,9 +159,11 @@ for (const depth of ['a dependent', "a dependent's dependent"])
     put(world, maps, 'alone')
     api.delete(maps, 'default', 'alone', { propagationPolicy: 'Foreground' })
     await world.run(25_000)
-    t.match(waitsOf(world), [/waits up to 30 s for a list of Widget.example.com: .*broken/])
+    t.match(waitsOf(world), [/waits up to 30 s for widgets.example.com/])
     await world.until(() => api.all(maps).length === 0, 'the end of the wait', 11_000)
+    api.serve = brokenWatch
     await world.run(60_000)
+    api.serve = failing(/\/widgets\?/)
 
     const owner = put(world, maps, 'owner')
     put(world, widgets, 'child', depth === 'a dependent' ? owner : put(world, maps, 'middle', owner))
@@ -195,7 +190,7 @@ for (const isKnown of [false, true])
       api.serve = (path) => failing(/\/widgets[/?]/)(path) ?? discovering('example.com')(path)
       api.delete(maps, 'default', 'orphaning', { propagationPolicy: 'Orphan' })
       api.delete(maps, 'default', 'cascading')
-      await world.run(1000)
+      await world.run(3000)
       t.same(
         api.objects.list(maps, 'default').map(({ metadata }) => metadata.name),
         isKnown ? ['orphaning'] : [],
@@ -222,7 +217,7 @@ t.test('an owner that cannot be recorded waits, and an Event and the status say 
       : undefined
   put(world, maps, 'owner')
   api.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
-  await world.run(5000)
+  await world.run(8000)
   t.match(waitsOf(world), [/the deletion of ConfigMap default\/owner waits .*broken/])
   await untilEvent(
     world,
@@ -248,7 +243,7 @@ t.test(
     })
     put(world, maps, 'owner')
     api.delete(maps, 'default', 'owner', { propagationPolicy: 'Orphan' })
-    await world.run(5000)
+    await world.run(8000)
     t.match(waitsOf(world), [/owner waits .*cannot list example.com\/v1, and c3 has not been upgraded/])
     api.remove(pods, 'kube-system', 'c3')
     await world.until(() => !api.get(maps, 'default', 'owner'), 'the deletion')

@@ -11,13 +11,8 @@ import type { Job, Pod } from '../../lib/api/persisted.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { addOwnerIndexes, adoptAndRelease } from '../framework/adoption.ts'
-import type {
-  ConfirmedContext,
-  Controller,
-  ControllerContext,
-  ReconcileResult,
-} from '../framework/controller.ts'
-import { refusalOf, throwIfFailed, unlessChanged } from '../framework/errors.ts'
+import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import { refusalOf, throwIfFailed } from '../framework/errors.ts'
 import { createPods, deletePods, uncertainWaitMs } from '../framework/pod-control.ts'
 import { existence } from '../framework/reads.ts'
 import { isSameStatus } from '../framework/status.ts'
@@ -49,9 +44,8 @@ async function releaseIfOrphaned(context: ControllerContext, pod: Pod): Promise<
   const owner = controllerOf(pod)
   const job = owner && context.read(jobs).only(existence).get(pod.metadata.namespace, owner.name)
   if (job && job.metadata.uid === owner?.uid) return
-  const confirmed = context.confirm()
-  sometimes('job: a pod has outlived its Job', Boolean(confirmed && owner))
-  if (confirmed) await release(confirmed, pod)
+  await release(context, pod)
+  sometimes('job: a pod has outlived its Job', owner !== undefined)
 }
 
 /** See `ObservedJob.failuresMs`. */
@@ -64,7 +58,9 @@ async function reconcile(context: ControllerContext, job: Job): Promise<Reconcil
     resource: podResource,
     selector: labelSelectorFrom(job.spec.selector),
     isCandidate: (pod) => !isFinished(job) || controllerOf(pod) !== undefined,
-    adoptMetadata: (pod) => ({ finalizers: [...(pod.metadata.finalizers ?? []), trackingFinalizer] }),
+    adoptMetadata: ({ metadata }) => ({
+      finalizers: [...new Set([...(metadata.finalizers ?? []), trackingFinalizer])],
+    }),
   })
   if (!pods) return
   const memory = context.memory(noFailures)
@@ -79,14 +75,11 @@ async function reconcile(context: ControllerContext, job: Job): Promise<Reconcil
   }
   const plan = planJob(observed)
   memory.failuresMs = recentFailuresMs(observed)
-  const writeCount = plan.release.length + plan.discard.length + plan.end.length + plan.create.length
-  // The status needs confirmation too, because its counts and conditions can never be taken back.
-  const confirmed = writeCount > 0 || !isSameStatus(plan.status, job.status) ? context.confirm() : undefined
-  if (confirmed) await execute(confirmed, job, plan)
+  await execute(context, job, plan)
   return { requeueAfterMs: waitMs ?? plan.requeueAfterMs }
 }
 
-async function execute(context: ConfirmedContext, job: Job, plan: JobPlan): Promise<void> {
+async function execute(context: ControllerContext, job: Job, plan: JobPlan): Promise<void> {
   // The removal of its finalizer gives a pod a new version, which its deletion must name.
   const released = new Map<Pod, Pod | undefined>()
   const releaseAll = async (pods: readonly Pod[]): Promise<void> => {
@@ -103,10 +96,9 @@ async function execute(context: ConfirmedContext, job: Job, plan: JobPlan): Prom
   throwIfFailed(deleteError ?? (await createPods(context, owner, pods)) ?? refusal)
 }
 
-async function writeStatus(context: ConfirmedContext, job: Job, { status, event }: JobPlan): Promise<void> {
+async function writeStatus(context: ControllerContext, job: Job, { status, event }: JobPlan): Promise<void> {
   const recorder = context.recorder(component)
-  if (!isSameStatus(status, job.status))
-    await context.client.resource(jobs, job.metadata.namespace).updateStatus({ ...job, status })
+  if (!isSameStatus(status, job.status)) await context.updateStatus(jobs, { ...job, status })
   if (event?.reason === 'Completed' && (status.succeeded ?? 0) > (job.spec.completions ?? Infinity)) {
     const message = 'Too many succeeded pods running after completion count reached'
     recorder.event(job, 'Warning', 'TooManySucceededPods', message)
@@ -114,11 +106,7 @@ async function writeStatus(context: ConfirmedContext, job: Job, { status, event 
   if (event) recorder.event(job, event.type, event.reason, event.message)
 }
 
-/** Removes the tracking finalizer, and returns the new version. Undefined if the pod has changed or gone. */
-async function release(context: ConfirmedContext, pod: Pod): Promise<Pod | undefined> {
-  const { name, namespace, resourceVersion } = pod.metadata
-  if (!isTracked(pod)) return pod
-  const patch = { metadata: { resourceVersion, '$deleteFromPrimitiveList/finalizers': [trackingFinalizer] } }
-  const written = context.client.resource(podResource, namespace).patch(name, patch, { type: 'strategic' })
-  return (await unlessChanged(written)) ? written : undefined
+/** Removes the tracking finalizer, and returns the new version. Undefined if the pod is gone. */
+function release(context: ControllerContext, pod: Pod): Promise<Pod | undefined> {
+  return context.removeFinalizer(podResource, pod, trackingFinalizer)
 }

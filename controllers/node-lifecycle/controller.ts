@@ -14,7 +14,8 @@ import { TokenBucket } from '../../lib/client/index.ts'
 import { livenessClock } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { byName } from '../framework/adoption.ts'
-import type { ConfirmedContext, Controller, ControllerContext } from '../framework/controller.ts'
+import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ControllerRecorder } from '../framework/run.ts'
 import { refusalOf, throwIfFailed, unlessChanged } from '../framework/errors.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 import { nodeNameIndex, watchPodsByNode } from '../framework/pods-by-node.ts'
@@ -45,6 +46,8 @@ interface Monitor {
   /** The heartbeats of each node, by its uid. */
   readonly health: Map<string, NodeHealth & { readonly node: Node }>
   readonly zones: Map<string, Zone>
+  /** Reports the changes of `health`, which last even if the round that made them is interrupted. */
+  readonly recorder: ControllerRecorder
   /** If every node is down, the control plane is probably partitioned, so nothing is evicted. */
   isAllDown: boolean
 }
@@ -52,7 +55,12 @@ interface Monitor {
 export const nodeLifecycleController: Controller = {
   name: 'node-lifecycle-controller',
   start: (setup) => {
-    const monitor: Monitor = { health: new Map(), zones: new Map(), isAllDown: false }
+    const monitor: Monitor = {
+      health: new Map(),
+      zones: new Map(),
+      recorder: setup.recorder(component),
+      isAllDown: false,
+    }
     watchPodsByNode(setup)
     setup.watch(leases, nodeLeases)
     setup.reconcileEach(nodeResource, {
@@ -67,7 +75,7 @@ export const nodeLifecycleController: Controller = {
 /** Checks all nodes, in name order. */
 async function monitorNodes(context: ControllerContext, monitor: Monitor): Promise<void> {
   const nodes = context.read(nodeResource).list().toSorted(byName)
-  forgetRemovedNodes(context, monitor, nodes)
+  forgetRemovedNodes(monitor, nodes)
   const unresponsive = nodes.filter((node) => !noteHeartbeat(context, monitor, node))
   // A node or pod whose writes are refused must not keep the others from being checked.
   let refusal: unknown
@@ -77,24 +85,24 @@ async function monitorNodes(context: ControllerContext, monitor: Monitor): Promi
   throwIfFailed(refusal)
 }
 
-function forgetRemovedNodes(context: ControllerContext, { health }: Monitor, nodes: readonly Node[]): void {
+function forgetRemovedNodes({ health, recorder }: Monitor, nodes: readonly Node[]): void {
   const present = new Set(nodes.map(({ metadata }) => metadata.uid))
   for (const [uid, { node }] of health) {
     if (present.has(uid)) continue
     health.delete(uid)
     const message = `Node ${node.metadata.name} event: Removing Node ${node.metadata.name} from Controller`
-    context.recorder(component).event(node, 'Normal', 'RemovingNode', message)
+    recorder.event(node, 'Normal', 'RemovingNode', message)
   }
 }
 
 /** Returns false if the node's grace period has expired. */
-function noteHeartbeat(context: ControllerContext, { health }: Monitor, node: Node): boolean {
+function noteHeartbeat(context: ControllerContext, { health, recorder }: Monitor, node: Node): boolean {
   const { name, uid } = node.metadata
   const { clock } = context.platform
   const monotonicMs = livenessClock(clock).monotonicMs()
   if (!health.has(uid)) {
     const message = `Node ${name} event: Registered Node ${name} in Controller`
-    context.recorder(component).event(node, 'Normal', 'RegisteredNode', message)
+    recorder.event(node, 'Normal', 'RegisteredNode', message)
   }
   const lease = context.read(leases, nodeLeases).get(nodeLeases.namespace, name)
   const next = nextHealth(health.get(uid), { node, lease, monotonicMs })
@@ -108,27 +116,22 @@ async function markUnresponsive(context: ControllerContext, node: Node): Promise
   const conditions = unknownConditions(node, context.now())
   const isMarked = conditions === node.status.conditions
   const readyPods = context.read(podResource).byIndex(nodeNameIndex, name, isPodReady)
-  const confirmed = isMarked && readyPods.length === 0 ? undefined : context.confirm()
-  if (!confirmed) return
-  sometimes('node lifecycle: a node stops responding')
   if (!isMarked) {
-    const next = { ...node, status: { ...node.status, conditions } }
-    // After a conflict, the kubelet has probably just posted its status. If not, the next round tries again.
-    if (!(await unlessChanged(confirmed.client.resource(nodeResource).updateStatus(next)))) return
+    if (!(await context.setFields(nodeResource, node, { status: { conditions } }))) return
+    sometimes('node lifecycle: a node stops responding')
     if (isNodeReady(node))
       context
         .recorder(component)
         .event(node, 'Normal', 'NodeNotReady', `Node ${name} status is now: NodeNotReady`)
   }
-  for (const pod of readyPods) await markNotReady(confirmed, pod)
+  for (const pod of readyPods) await markNotReady(context, pod)
 }
 
 /** The kubelet cannot report its pods as not ready, so this does it to remove them from Services. */
-async function markNotReady(context: ConfirmedContext, pod: Pod): Promise<void> {
+async function markNotReady(context: ControllerContext, pod: Pod): Promise<void> {
   const ready = { ...podCondition(pod, 'Ready'), type: 'Ready', status: 'False' }
   const conditions = setCondition(pod.status.conditions, ready, context.now())
-  const resource = context.client.resource(podResource, pod.metadata.namespace)
-  if (await unlessChanged(resource.updateStatus({ ...pod, status: { ...pod.status, conditions } })))
+  if (await context.setFields(podResource, pod, { status: { conditions } }))
     context.recorder(component).event(pod, 'Warning', 'NodeNotReady', 'Node is not ready')
 }
 
@@ -168,10 +171,10 @@ async function syncTaints(
     const metadata = { ...node.metadata, labels: { ...node.metadata.labels, ...Object.fromEntries(labels) } }
     return { ...node, metadata, spec: { ...node.spec, taints } }
   }
-  const resource = withTaint(desired) && context.confirm()?.client.resource(nodeResource)
-  if (!resource) return
+  if (!withTaint(desired)) return
   // A node's first NoExecute taint is subject to the zone's rate limit.
   const isFirst = desired !== undefined && currentNoExecute(node) === undefined
-  const next = withTaint(isFirst && !zones.get(zoneOf(node))?.bucket.tryTake() ? undefined : desired)
-  if (next) await unlessChanged(resource.update(next))
+  const isDue = !isFirst || (await context.irreversibly(() => zones.get(zoneOf(node))?.bucket.tryTake()))
+  const next = withTaint(isDue ? desired : undefined)
+  if (next) await unlessChanged(context.update(nodeResource, next))
 }

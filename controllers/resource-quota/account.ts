@@ -5,36 +5,40 @@
  * refunds it. A plain recount would refund writes that are still in flight, allowing the quota to be
  * exceeded. The controller therefore makes three kinds of update:
  *
- *   refund    an object was deleted or terminated: subtract its usage, once      immediately
- *   raise     the cache has more than was charged (objects predating the quota)  immediately
- *   recount   less exists than was charged (a write failed)      after a quiet period
+ *   refund     an object was deleted or terminated: subtract its usage, once      immediately
+ *   raise      the cache has more than was charged (objects predating the quota)  immediately
+ *   write-off  a charge has no object (`lost-charges.ts`)                         after `settleMs`
  *
- * Invariant: `used` is never below the stored plus in-flight usage, provided that writes are faster than the
- * quiet period.
+ * Invariant: `used` is never below the stored plus in-flight usage, provided that writes are faster than
+ * `settleMs`.
  * Source: Kubernetes pkg/controller/resourcequota, which always recounts.
  */
 import { addResources, type Resources } from '../../lib/api/core/pod-resources.ts'
-import { holdsResources } from '../../lib/api/core/quota/usage.ts'
 import { measureQuota, type QuotaObject } from '../../lib/api/core/quota/quota.ts'
+import { holdsResources } from '../../lib/api/core/quota/usage.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import {
-  compareQuantities,
   formatQuantity,
-  maxQuantity,
   parseQuantity,
+  type Quantity,
   subtractQuantities,
   tryParseQuantity,
   zeroQuantity,
 } from '../../lib/api/meta/quantity.ts'
+import { parseTime } from '../../lib/api/meta/time.ts'
 import type { Persisted, ResourceQuota } from '../../lib/api/persisted.ts'
 import type { ResourceQuotaStatus } from '../../lib/api/types.ts'
+import type { ApiObject } from '../../lib/client/index.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { LostCharges } from './lost-charges.ts'
 
 /** A stored object that may count towards a quota. */
 export type CountedObject = QuotaObject & { readonly object: Persisted<KubeObject> }
 
 const isPod = ({ subject }: CountedObject) => subject.group === '' && subject.resource === 'pods'
 const uidOf = ({ object }: CountedObject) => object.metadata.uid
+const revisionOf = ({ metadata }: ApiObject) => Number(metadata.resourceVersion)
 
 /** A time before any grace period expires, so that a pod counts until it is deleted. */
 const beforeAnyEndMs = 0
@@ -44,11 +48,31 @@ function usedBy(quota: ResourceQuota, objects: Iterable<CountedObject>, nowMs: n
   return new Map(used.map(([name, text]) => [name, parseQuantity(text)]))
 }
 
+/** The amounts by which `more` exceeds `less`. */
+function surplusOf(more: Resources, less: Resources): Resources {
+  const surplus = new Map<string, Quantity>()
+  for (const [name, quantity] of more) {
+    const difference = subtractQuantities(quantity, less.get(name) ?? zeroQuantity)
+    if (difference.nano > 0n) surplus.set(name, difference)
+  }
+  return surplus
+}
+
+/** What the caches show, at one revision that is current. */
+export interface Inventory {
+  readonly quota: ResourceQuota
+  readonly objects: readonly CountedObject[]
+  /** Whether `objects` has every object that uses this resource. If not, its usage stays as it is. */
+  readonly isCounted: (name: string) => boolean
+  readonly wallMs: number
+  readonly monotonicMs: number
+}
+
 export interface AccountPlan {
   readonly status: ResourceQuotaStatus
   /** Pass this to `settle` once the status is written. */
   readonly credit: Resources
-  /** More is charged than exists, so a recount may be needed. */
+  /** More is charged than exists, so a write-off may be needed. */
   readonly isOpen: boolean
 }
 
@@ -58,61 +82,69 @@ export class QuotaAccount {
   #credit: Resources = new Map()
   /** Pods that still exist but were refunded because their grace period expired. */
   readonly #released: Set<string>
+  readonly #lost = new LostCharges()
 
   /**
-   * `objects` is the cache's content. Refunds from earlier terms are unknown; a recount corrects for them.
+   * `objects` is the cache's content. Refunds from earlier terms are unknown; a write-off corrects for them.
    */
   constructor(objects: Iterable<CountedObject>, nowMs: number) {
     this.#released = new Set(Array.from(overduePods(objects, nowMs), uidOf))
   }
 
-  /** Records an update, or a deletion if `after` is absent. Returns true if a refund is due. */
-  changed(quota: ResourceQuota, before: CountedObject, after: CountedObject | undefined): boolean {
-    const isReleased = this.#released.has(uidOf(before))
-    if (!after) this.#released.delete(uidOf(before))
-    if (isReleased) return false
-    const left = after ? usedBy(quota, [after], beforeAnyEndMs) : new Map<string, never>()
-    const dropped = Array.from(usedBy(quota, [before], beforeAnyEndMs), ([name, quantity]) => {
-      return [name, subtractQuantities(quantity, left.get(name) ?? zeroQuantity)] as const
-    }).filter(([, { nano }]) => nano > 0n)
-    this.#credit = addResources(this.#credit, new Map(dropped))
-    return dropped.length > 0
+  /** Records a creation, an update or a deletion. Returns true if a refund is due. */
+  changed(
+    quota: ResourceQuota,
+    before: CountedObject | undefined,
+    after: CountedObject | undefined,
+  ): boolean {
+    if (before && this.#released.has(uidOf(before))) {
+      if (!after) this.#released.delete(uidOf(before))
+      return false
+    }
+    const usedBefore = usedBy(quota, before ? [before] : [], beforeAnyEndMs)
+    const usedAfter = usedBy(quota, after ? [after] : [], beforeAnyEndMs)
+    const usage = surplusOf(usedAfter, usedBefore)
+    if (after && usage.size > 0) {
+      const createdMs = parseTime(after.object.metadata.creationTimestamp) ?? 0
+      this.#lost.noteArrival({ usage, revision: revisionOf(after.object), createdMs })
+    }
+    const freed = surplusOf(usedBefore, usedAfter)
+    this.#credit = addResources(this.#credit, freed)
+    return freed.size > 0
   }
 
-  /**
-   * Computes the new status from the stored `quota` and the cached `objects`. `isSettled` means that the
-   * cache matches the store and no write is in flight.
-   */
-  plan(
-    quota: ResourceQuota,
-    objects: readonly CountedObject[],
-    options: { readonly nowMs: number; readonly isSettled: boolean },
-  ): AccountPlan {
-    const { nowMs, isSettled } = options
-    for (const pod of overduePods(objects, nowMs)) {
+  plan({ quota, objects, isCounted, wallMs, monotonicMs }: Inventory): AccountPlan {
+    for (const pod of overduePods(objects, wallMs)) {
       if (this.#released.has(uidOf(pod))) continue
       this.#credit = addResources(this.#credit, usedBy(quota, [pod], beforeAnyEndMs))
       this.#released.add(uidOf(pod))
     }
-    const credit = this.#credit
-    const used: Record<string, string> = {}
-    let isOpen = false
-    for (const [name, measured] of usedBy(quota, objects, nowMs)) {
-      const charged = tryParseQuantity(quota.status.used?.[name]) ?? measured
-      const lowered = subtractQuantities(charged, credit.get(name) ?? zeroQuantity)
-      const amount = isSettled ? measured : maxQuantity(measured, lowered)
-      isOpen ||= compareQuantities(amount, measured) > 0
-      used[name] = formatQuantity(amount)
+    const stored = quota.status.used ?? {}
+    const all = usedBy(quota, objects, wallMs)
+    const measured = new Map([...all].filter(([name]) => isCounted(name)))
+    const charged = new Map(
+      [...measured].map(([name, amount]) => [name, tryParseQuantity(stored[name]) ?? amount]),
+    )
+    const excessNow = (): Resources => surplusOf(surplusOf(charged, this.#credit), measured)
+    const revision = objects.reduce((max, { object }) => Math.max(max, revisionOf(object)), revisionOf(quota))
+    const lost = this.#lost.find({ excess: excessNow(), revision, wallMs, monotonicMs })
+    sometimes('quota: a lost charge is written off', lost.size > 0)
+    this.#credit = addResources(this.#credit, lost)
+    const excess = excessNow()
+    const amounts = addResources(measured, excess)
+    const used: Record<string, string | number> = {}
+    for (const name of all.keys()) {
+      const amount = amounts.get(name)
+      const text = amount ? formatQuantity(amount) : stored[name]
+      if (text !== undefined) used[name] = text
     }
-    return { status: { hard: quota.spec.hard ?? {}, used }, credit, isOpen }
+    const credit = new Map([...this.#credit].filter(([name]) => measured.has(name) || !all.has(name)))
+    return { status: { hard: quota.spec.hard ?? {}, used }, credit, isOpen: excess.size > 0 }
   }
 
   /** Called when a planned status has been written, or may have been. */
   settle(credit: Resources): void {
-    const left = Array.from(this.#credit, ([name, quantity]) => {
-      return [name, subtractQuantities(quantity, credit.get(name) ?? zeroQuantity)] as const
-    })
-    this.#credit = new Map(left.filter(([, { nano }]) => nano > 0n))
+    this.#credit = surplusOf(this.#credit, credit)
   }
 }
 

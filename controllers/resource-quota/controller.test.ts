@@ -2,9 +2,10 @@ import t from 'tap'
 import { configMaps } from '../../lib/api/core/config-map.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
+import { forbidden } from '../../lib/api/meta/status.ts'
 import type { ResourceQuota } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { podOf } from '../testing/objects.ts'
+import { deploymentOf, podOf } from '../testing/objects.ts'
 
 const quota: ResourceQuota = {
   apiVersion: 'v1',
@@ -36,4 +37,22 @@ t.test('the status tracks creations and deletions, and an unused charge is refun
   t.equal(used()['configmaps'], '1', 'its write may be in flight')
   t.equal(api.all(configMaps).length, 0)
   await world.until(() => used()['configmaps'] === '0', 'the recount', 90_000)
+})
+
+t.test('a create that a quota has refused is repeated as soon as that quota changes', async (t) => {
+  const world = await ClusterWorld.start(1n, {
+    controllers: ['deployment-controller', 'replicaset-controller'],
+  })
+  const { api } = world
+  api.set(resourceQuotas, quota)
+  api.intercept = ({ method, target }) =>
+    method === 'POST' && target.kind.kind === 'Pod'
+      ? { type: 'refuse', error: forbidden(pods, '', 'exceeded quota') }
+      : undefined
+  world.createDeployment(deploymentOf('web'))
+  await world.run(100_000)
+  api.intercept = () => undefined
+  api.set(resourceQuotas, { ...quota, status: { used: { pods: '0' } } })
+  await world.run(500)
+  t.not(world.activePods().length, 0)
 })

@@ -2,61 +2,39 @@
  * Maintains `status.used` of ResourceQuotas. `account.ts` explains why it does not simply recount.
  * Source: Kubernetes pkg/controller/resourcequota.
  */
-import { commonKinds } from '../../lib/api/catalog.ts'
+import { catalog } from '../../lib/api/catalog.ts'
 import { quotaSubjects } from '../../lib/api/core/quota/quota.ts'
 import { type QuotaSubject, subjectOf } from '../../lib/api/core/quota/usage.ts'
 import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
 import type { KubeObject, Resource } from '../../lib/api/kind.ts'
-import { deepEqual } from '../../lib/api/meta/json.ts'
+import { deepEqual, trusted } from '../../lib/api/meta/json.ts'
 import type { Persisted, ResourceQuota } from '../../lib/api/persisted.ts'
-import { keyOf, type WorkQueue } from '../../lib/client/index.ts'
+import { type InformerHandler, keyOf } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import type {
-  ConfirmedContext,
-  Controller,
-  ControllerContext,
-  ControllerSetup,
-  ReconcileResult,
-  WatchedCache,
-} from '../framework/controller.ts'
-import type { ReadClient } from '../framework/clients.ts'
-import { nothing } from '../framework/reads.ts'
+import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { isUncertain } from '../framework/pod-control.ts'
-import { findResourceNamed } from '../framework/resource-lookup.ts'
+import { type LoadedView, nothing } from '../framework/reads.ts'
 import { isSameStatus } from '../framework/status.ts'
 import { type AccountPlan, type CountedObject, QuotaAccount } from './account.ts'
+import { settleMs } from './lost-charges.ts'
 
-/** The quiet period of `account.ts`. It must exceed the time between a write's admission and storage. */
-export const quietMs = 30_000
-/** The maximum interval between syncs of a quota. */
+/** The maximum interval between syncs of a quota. A pod's grace period expires without any event. */
 const resyncMs = 300_000
-/** The caches are optional, because a quota can name a kind whose CRD has been deleted. */
+const recheckMs = settleMs + 1000
+/** A quota can name a built-in kind whose feature gate is off. */
 const optional = { isOptional: true }
-const cachePollMs = 200
-const discoveryPollMs = 10_000
 
 interface QuotaRecord {
   readonly account: QuotaAccount
   /** The version that the last reconcile has seen, which says what is counted. */
   quota: ResourceQuota
-  /** The quota's version after the last charge or refund, and when that version was seen. */
-  resourceVersion: string | undefined
-  sinceMs: number
 }
 
-interface State {
-  readonly setup: ControllerSetup
-  readonly requeue: (key: string) => void
+interface Accounts {
   /** By namespace, and then by name. */
   readonly records: Map<string, Map<string, QuotaRecord>>
-  /** By `resource.group`. */
-  readonly watched: Map<string, Watched>
-}
-
-interface Watched {
-  readonly subject: QuotaSubject
-  readonly resource: Resource
-  readonly cache: WatchedCache<Persisted<KubeObject>>
+  /** Starts the cache of a built-in kind when the first quota counts it. */
+  readonly follow: (kind: Resource) => void
 }
 
 /**
@@ -66,130 +44,122 @@ interface Watched {
 export const resourceQuotaController: Controller = {
   name: 'resourcequota-controller',
   start: (setup) => {
-    const state: State = { setup, requeue: (key) => queue.add(key), records: new Map(), watched: new Map() }
-    const queue: WorkQueue = setup.reconcileEach(resourceQuotas, {
+    const records: Accounts['records'] = new Map()
+    const followed = new Set<Resource>()
+    const follow = (kind: Resource): void => {
+      if (!followed.has(kind)) setup.watch(kind, optional).onChange(handlerOf(kind))
+      followed.add(kind)
+    }
+    const queue = setup.reconcileEach(resourceQuotas, {
       name: 'resourcequota',
       only: ({ spec }) => spec,
-      reconcile: (context, quota) => reconcile(context, state, quota),
+      reconcile: (context, quota) => reconcile(context, { records, follow }, quota),
     })
+    const handlerOf = (kind: Resource) => chargeHandler(kind, records, (key) => queue.add(key))
+    setup.watchDiscovered((kind) => (builtInKind(kind) ? {} : handlerOf(kind)))
     setup.watch(resourceQuotas).onChange({
-      // Recount after the quiet period. If a write that admission has charged fails, no event follows.
-      update: (_, quota) => queue.addAfter(keyOf(quota), quietMs + 1000),
+      // If a write that admission has charged fails, no event follows.
+      update: (_, quota) => queue.addAfter(keyOf(quota), recheckMs),
       delete: ({ metadata: { namespace, name } }) => {
-        state.records.get(namespace)?.delete(name)
-        if (state.records.get(namespace)?.size === 0) state.records.delete(namespace)
+        records.get(namespace)?.delete(name)
+        if (records.get(namespace)?.size === 0) records.delete(namespace)
       },
     })
   },
 }
 
-async function reconcile(
-  context: ControllerContext,
-  state: State,
-  quota: ResourceQuota,
-): Promise<ReconcileResult | void> {
-  const { namespace, name, uid, resourceVersion } = quota.metadata
-  const watched = await watch(context, state, quotaSubjects(quota))
-  if (watched.some(({ cache }) => !cache.hasSynced())) return { requeueAfterMs: cachePollMs }
-  const objects = watched.flatMap(({ subject, resource }): readonly CountedObject[] =>
-    context
-      .read(resource, optional)
-      .only(nothing)
-      .list(namespace)
-      .map((object) => ({ subject, object })),
+function builtInKind({ group, resource }: QuotaSubject): Resource | undefined {
+  return catalog.find(
+    (kind) => kind.group === group && kind.resource === resource && kind.verbs.includes('watch'),
   )
-  // Every plan needs the latest charge. The quota may also have been deleted during the discovery.
-  const confirmed = context.confirm()
-  if (!confirmed || context.read(resourceQuotas).only(nothing).get(namespace, name)?.metadata.uid !== uid)
-    return
-  const records = state.records.get(namespace) ?? new Map<string, QuotaRecord>()
-  const record = records.get(name) ?? {
-    account: new QuotaAccount(objects, context.nowMs()),
-    quota,
-    resourceVersion: undefined,
-    sinceMs: 0,
-  }
-  state.records.set(namespace, records.set(name, record))
-  record.quota = quota
-  const nowMs = context.platform.clock.monotonicMs()
-  if (record.resourceVersion !== resourceVersion) {
-    record.resourceVersion = resourceVersion
-    record.sinceMs = nowMs
-  }
-  let plan = record.account.plan(quota, objects, { nowMs: context.nowMs(), isSettled: false })
-  if (plan.isOpen && nowMs - record.sinceMs >= quietMs) {
-    sometimes('quota: usage is recounted')
-    plan = record.account.plan(quota, objects, { nowMs: context.nowMs(), isSettled: true })
-  }
-  await write(confirmed, record, withKnownUsage(plan, watched))
-  if (watched.length < quotaSubjects(quota).length) return { requeueAfterMs: discoveryPollMs }
-  return { requeueAfterMs: plan.isOpen ? quietMs + 1000 : resyncMs }
 }
 
-/** The usage of a resource that the server does not have is unknown, rather than zero. */
-function withKnownUsage(plan: AccountPlan, watched: readonly Watched[]): AccountPlan {
-  const known = Object.entries(plan.status.used ?? {}).filter(([name]) =>
-    watched.some(({ subject, resource }) => resource.namespaced && deepEqual(subject, subjectOf(name))),
-  )
-  return { ...plan, status: { ...plan.status, used: Object.fromEntries(known) } }
+/** Tells the accounts of an object's namespace about each of its changes. */
+function chargeHandler(
+  { group, resource }: Resource,
+  records: Accounts['records'],
+  requeue: (key: string) => void,
+): InformerHandler<Persisted<KubeObject>> {
+  const subject = { group, resource }
+  const changed = (
+    before: Persisted<KubeObject> | undefined,
+    after: Persisted<KubeObject> | undefined,
+  ): void => {
+    const namespace = (before ?? after)?.metadata.namespace ?? ''
+    for (const { account, quota } of records.get(namespace)?.values() ?? [])
+      if (account.changed(quota, before && { subject, object: before }, after && { subject, object: after }))
+        requeue(keyOf(quota))
+  }
+  return {
+    add: (object) => changed(undefined, object),
+    update: changed,
+    delete: (object) => changed(object, undefined),
+  }
+}
+
+async function reconcile(
+  context: ControllerContext,
+  { records, follow }: Accounts,
+  quota: ResourceQuota,
+): Promise<ReconcileResult | void> {
+  const { namespace, name } = quota.metadata
+  const objects: CountedObject[] = []
+  const counted: QuotaSubject[] = []
+  const unserved: QuotaSubject[] = []
+  for (const subject of quotaSubjects(quota)) {
+    const cache = readSubject(context, subject, follow)
+    if (cache === 'loading') return
+    if (cache === 'not served') unserved.push(subject)
+    if (typeof cache === 'string') continue
+    counted.push(subject)
+    for (const object of cache.only(nothing).list(namespace)) objects.push({ subject, object })
+  }
+  const isAmong = (subjects: readonly QuotaSubject[], resource: string): boolean =>
+    subjects.some((subject) => deepEqual(subject, subjectOf(resource)))
+  // The account remembers each plan, so even one that changes nothing must not rest on stale caches.
+  return await context.irreversibly(async () => {
+    const wallMs = context.nowMs()
+    const inNamespace = records.get(namespace) ?? new Map<string, QuotaRecord>()
+    const account = inNamespace.get(name)?.account ?? new QuotaAccount(objects, wallMs)
+    records.set(namespace, inNamespace.set(name, { account, quota }))
+    const monotonicMs = context.platform.clock.monotonicMs()
+    const isCounted = (resource: string): boolean => isAmong(counted, resource)
+    const plan = account.plan({ quota, objects, isCounted, wallMs, monotonicMs })
+    // The usage of a kind that the server does not have is unknown, rather than zero.
+    const used = Object.entries(plan.status.used ?? {}).filter(([resource]) => !isAmong(unserved, resource))
+    const status = { ...plan.status, used: Object.fromEntries(used) }
+    await write(context, { account, quota }, { ...plan, status })
+    return { requeueAfterMs: plan.isOpen ? recheckMs : resyncMs }
+  })
+}
+
+function readSubject(
+  context: ControllerContext,
+  subject: QuotaSubject,
+  follow: Accounts['follow'],
+): LoadedView<Persisted<KubeObject>> | 'not served' {
+  const kind = builtInKind(subject)
+  if (!kind) return trusted(context.readDiscovered({ ...subject, namespaced: true }))
+  if (!kind.namespaced) return 'not served'
+  follow(kind)
+  return context.readIfLoaded(kind, optional)
 }
 
 /** Writes the status with the planned resourceVersion, so a concurrent charge causes a conflict. */
-async function write(context: ConfirmedContext, record: QuotaRecord, plan: AccountPlan): Promise<void> {
-  const { quota } = record
+async function write(
+  context: ControllerContext,
+  { account, quota }: QuotaRecord,
+  plan: AccountPlan,
+): Promise<void> {
   // Write a refund even if it seems to change nothing. Only a conflict reveals a missed charge.
-  if (plan.credit.size > 0 || !isSameStatus(plan.status, quota.status)) {
-    const resource = context.client.resource(resourceQuotas, quota.metadata.namespace)
-    try {
-      const written = await resource.updateStatus({ ...quota, status: plan.status })
-      record.resourceVersion = written.metadata.resourceVersion
-      record.sinceMs = context.platform.clock.monotonicMs()
-    } catch (error) {
-      sometimes('quota: the response to a refund is lost', isUncertain(error))
-      // The write may have succeeded, and refunding twice is worse than refunding late.
-      if (isUncertain(error)) record.account.settle(plan.credit)
-      throw error
-    }
+  if (plan.credit.size === 0 && isSameStatus(plan.status, quota.status)) return
+  try {
+    await context.updateStatus(resourceQuotas, { ...quota, status: plan.status })
+  } catch (error) {
+    sometimes('quota: the response to a refund is lost', isUncertain(error))
+    // The write may have succeeded, and refunding twice is worse than refunding late.
+    if (isUncertain(error)) account.settle(plan.credit)
+    throw error
   }
-  record.account.settle(plan.credit)
-}
-
-/** Returns the caches of the resources that a quota tracks, starting them on first use. */
-async function watch(
-  { client }: ControllerContext,
-  state: State,
-  subjects: readonly QuotaSubject[],
-): Promise<readonly Watched[]> {
-  const found: Watched[] = []
-  for (const subject of subjects) {
-    const name = `${subject.resource}.${subject.group}`
-    const resource = state.watched.get(name)?.resource ?? (await resourceOf(client, subject))
-    // Skip an unknown resource. Its CRD may be created later.
-    if (!resource) continue
-    const watched = state.watched.get(name) ?? follow(state, subject, resource)
-    state.watched.set(name, watched)
-    found.push(watched)
-  }
-  return found
-}
-
-async function resourceOf(
-  client: ReadClient,
-  { group, resource }: QuotaSubject,
-): Promise<Resource | undefined> {
-  const known = commonKinds.find(
-    (kind) => kind.group === group && kind.resource === resource && kind.verbs.includes('watch'),
-  )
-  return known ?? (await findResourceNamed(client, { group, resource }))
-}
-
-function follow({ setup, records, requeue }: State, subject: QuotaSubject, resource: Resource): Watched {
-  const cache = setup.watch(resource, optional)
-  const changed = (before: Persisted<KubeObject>, after: Persisted<KubeObject> | undefined): void => {
-    for (const { account, quota } of records.get(before.metadata.namespace ?? '')?.values() ?? [])
-      if (account.changed(quota, { subject, object: before }, after && { subject, object: after }))
-        requeue(keyOf(quota))
-  }
-  cache.onChange({ update: changed, delete: (object) => changed(object, undefined) })
-  return { subject, resource, cache }
+  account.settle(plan.credit)
 }

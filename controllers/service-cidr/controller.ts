@@ -13,7 +13,6 @@ import type { Service, ServiceCIDR } from '../../lib/api/persisted.ts'
 import type { Condition } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
 import { publishAddresses } from './ip-addresses.ts'
 
 export const serviceCidrFinalizer = 'networking.k8s.io/service-cidr-finalizer'
@@ -57,26 +56,25 @@ export const serviceCidrController: Controller = {
 }
 
 async function reconcile(context: ControllerContext, range: ServiceCIDR): Promise<ReconcileResult | void> {
-  const { name, uid, resourceVersion, deletionTimestamp, finalizers = [] } = range.metadata
-  const patchFinalizers = async (next: readonly string[]): Promise<void> => {
-    const patch = { metadata: { uid, resourceVersion, finalizers: next.length > 0 ? next : null } }
-    const resource = context.confirm()?.client.resource(serviceCIDRs)
-    if (resource) await ignoreNotFound(resource.patch(name, patch, { type: 'merge' }))
-  }
+  const { deletionTimestamp, finalizers = [] } = range.metadata
   const isHeld = finalizers.includes(serviceCidrFinalizer)
-  if (deletionTimestamp === undefined && !isHeld)
-    return patchFinalizers([...finalizers, serviceCidrFinalizer])
+  if (deletionTimestamp === undefined && !isHeld) {
+    await context.setFields(serviceCIDRs, range, {
+      metadata: { finalizers: [...finalizers, serviceCidrFinalizer] },
+    })
+    return
+  }
   const leftMs = (parseTime(deletionTimestamp) ?? Infinity) + deletionGraceMs - context.nowMs()
   if (
     leftMs <= 0 &&
     isHeld &&
     !isNeeded(range, context.read(serviceCIDRs).list(), context.read(services).list())
-  )
-    return patchFinalizers(finalizers.filter((finalizer) => finalizer !== serviceCidrFinalizer))
+  ) {
+    await context.removeFinalizer(serviceCIDRs, range, serviceCidrFinalizer)
+    return
+  }
   const conditions = setCondition(range.status?.conditions, readiness(range), context.now())
-  const isSame = deepEqual(conditions, range.status?.conditions)
-  const resource = isSame ? undefined : context.confirm()?.client.resource(serviceCIDRs)
-  if (resource)
-    await ignoreNotFound(resource.updateStatus({ ...range, status: { ...range.status, conditions } }))
+  if (!deepEqual(conditions, range.status?.conditions))
+    await context.updateStatus(serviceCIDRs, { ...range, status: { ...range.status, conditions } })
   return { requeueAfterMs: deletionTimestamp && leftMs > 0 ? leftMs : undefined }
 }

@@ -8,7 +8,7 @@ import { ipAddresses, isOfService, serviceAllocatorLabels } from '../../lib/api/
 import type { IPAddress, Service, Unsaved } from '../../lib/api/persisted.ts'
 import { keyOf, objectKey } from '../../lib/client/index.ts'
 import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
-import { createOnce, unlessChanged } from '../framework/errors.ts'
+import { createOnce } from '../framework/errors.ts'
 import { existence } from '../framework/reads.ts'
 
 const addressIndex = 'cluster-ip'
@@ -29,11 +29,8 @@ async function reconcile(context: ControllerContext, name: string): Promise<void
   const existing = context.read(ipAddresses).get(undefined, name)
   const parent = existing?.spec.parentRef
   const isCurrent = service && parent && keyOf(service) === objectKey(parent.namespace, parent.name)
-  const isDue = existing ? !isCurrent && isOfService(existing) : service !== undefined
-  const confirmed = isDue ? context.confirm() : undefined
-  if (confirmed && existing) await unlessChanged(confirmed.delete(ipAddresses, existing))
-  else if (confirmed && service)
-    await createOnce(confirmed.client.resource(ipAddresses).create(ipAddressOf(name, service)))
+  if (existing && !isCurrent && isOfService(existing)) await context.delete(ipAddresses, existing)
+  if (!existing && service) await createOnce(context.create(ipAddresses, ipAddressOf(name, service)))
 }
 
 function ipAddressOf(address: string, { metadata: { namespace, name } }: Service): Unsaved<IPAddress> {

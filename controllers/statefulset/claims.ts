@@ -15,7 +15,7 @@ import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import type { Named, PersistentVolumeClaim, Pod, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { ConfirmedContext, ControllerContext, ControllerSetup } from '../framework/controller.ts'
+import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import type { CacheView } from '../framework/reads.ts'
 import { reported } from './events.ts'
@@ -115,13 +115,12 @@ export function planClaimOwners(
 
 /** Must precede the deletion of pods. @throws ApiError, NetworkError */
 export async function writeClaimOwners(
-  context: ConfirmedContext,
+  context: ControllerContext,
   set: StatefulSet,
   changes: readonly OwnerChange[],
 ): Promise<void> {
-  const resource = context.client.resource(persistentVolumeClaims, set.metadata.namespace)
   for (const { claim, runningPod: pod } of changes) {
-    const write = () => ignoreNotFound(resource.update(claim))
+    const write = () => ignoreNotFound(context.update(persistentVolumeClaims, claim))
     await (pod === undefined ? write() : reported(context, { set, verb: 'Update', pod }, write))
   }
 }
@@ -169,18 +168,18 @@ export function hasStaleClaim(context: ControllerContext, set: StatefulSet, ordi
 
 /** Creates an ordinal's missing PVCs. @throws ClaimBeingDeleted if one is terminating */
 export async function ensureClaims(
-  context: ConfirmedContext,
+  context: ControllerContext,
   set: StatefulSet,
   ordinal: number,
 ): Promise<void> {
   const { namespace } = set.metadata
-  const claims = context.client.resource(persistentVolumeClaims, namespace)
+
   for (const wanted of claimsFor(set, ordinal)) {
     const { name } = wanted.metadata
     const known = context.read(persistentVolumeClaims).get(namespace, name)
     if (known === undefined) {
       await reported(context, { set, verb: 'Create', pod: podName(set, ordinal), claim: name }, () =>
-        claims.create(wanted),
+        context.create(persistentVolumeClaims, wanted),
       )
     } else if (known.metadata.deletionTimestamp !== undefined)
       throw new ClaimBeingDeleted(`pvc ${name} is being deleted`)

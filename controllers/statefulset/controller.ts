@@ -10,12 +10,7 @@ import { pods as podResource } from '../../lib/api/core/pod.ts'
 import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../lib/api/persisted.ts'
 import { addOwnerIndexes, adoptAndRelease, controllerIndex } from '../framework/adoption.ts'
-import type {
-  ConfirmedContext,
-  Controller,
-  ControllerContext,
-  ReconcileResult,
-} from '../framework/controller.ts'
+import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { throwIfFailed } from '../framework/errors.ts'
 import type { CacheView } from '../framework/reads.ts'
 import { untilAvailableMs } from '../framework/pod-control.ts'
@@ -70,21 +65,16 @@ async function reconcile(context: ControllerContext, set: StatefulSet): Promise<
   const unused = history.known.filter(({ metadata }) => !live.has(metadata.name))
   const surplus = surplusRevisions(set, unused)
   const repairs = plan.repair.filter((pod) => needsRepair(claims, set, pod))
-  const writeCount = plan.create.length + plan.delete.length + repairs.length + owners.length + surplus.length
-  // The status needs confirmation too, because nothing could restore an overwritten `currentRevision`.
-  const confirmed = writeCount > 0 || !isSameStatus(plan.status, set.status) ? context.confirm() : undefined
   reportConflicts(context, set, pods)
-  if (confirmed) {
-    try {
-      await writeClaimOwners(confirmed, set, owners)
-      await execute(confirmed, set, { ...plan, repair: repairs })
-    } finally {
-      // The status describes the pods that exist, so it is due even if a write was refused.
-      const resource = confirmed.client.resource(statefulSets, set.metadata.namespace)
-      if (!isSameStatus(plan.status, set.status)) await resource.updateStatus({ ...set, status: plan.status })
-    }
-    await deleteRevisions(confirmed, surplus)
+  try {
+    await writeClaimOwners(context, set, owners)
+    await execute(context, set, { ...plan, repair: repairs })
+  } finally {
+    // The status describes the pods that exist, so it is due even if a write was refused.
+    if (!isSameStatus(plan.status, set.status))
+      await context.updateStatus(statefulSets, { ...set, status: plan.status })
   }
+  await deleteRevisions(context, surplus)
   const { readyReplicas: ready, availableReplicas: available } = plan.status
   return { requeueAfterMs: untilAvailableMs(set.spec.minReadySeconds, { ready, available }) }
 }
@@ -101,9 +91,9 @@ function needsRepair(claims: CacheView<PersistentVolumeClaim>, set: StatefulSet,
 }
 
 /** The desired ordinals come first, in batches. Scaling down and updating wait until none of them fails. */
-async function execute(context: ConfirmedContext, set: StatefulSet, plan: StatefulSetPlan): Promise<void> {
+async function execute(context: ControllerContext, set: StatefulSet, plan: StatefulSetPlan): Promise<void> {
   const { namespace } = set.metadata
-  const resource = context.client.resource(podResource, namespace)
+
   const remove = (pod: Pod) =>
     reported(context, { set, verb: 'Delete', pod: pod.metadata.name }, () => context.delete(podResource, pod))
   const byOrdinal = (pods: readonly Pod[]) => new Map(pods.map((pod) => [ordinalOf(set, pod), pod]))
@@ -122,7 +112,7 @@ async function execute(context: ConfirmedContext, set: StatefulSet, plan: Statef
         await ensureClaims(context, set, ordinal)
         // A pod that is not the set's holds up the higher ordinals too, until it is deleted.
         if (context.read(podResource).get(namespace, pod)) throw alreadyExists(podResource, pod)
-        await resource.create(statefulPod(set, ordinal, revision))
+        await context.create(podResource, statefulPod(set, ordinal, revision))
       })
     } else if (outgoing && isPodTerminal(outgoing)) {
       toDelete.delete(ordinal)
@@ -130,7 +120,7 @@ async function execute(context: ConfirmedContext, set: StatefulSet, plan: Statef
     } else if (kept) {
       if (kept.status.phase === 'Pending') await ensureClaims(context, set, ordinal)
       const next = relabelled(set, ordinal, kept)
-      if (next) await reported(context, { set, verb: 'Update', pod }, () => resource.update(next))
+      if (next) await reported(context, { set, verb: 'Update', pod }, () => context.update(podResource, next))
     }
   })
   throwIfFailed(

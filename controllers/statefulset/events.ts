@@ -22,7 +22,8 @@ export async function reported(
   const action = claim ? `${verb.toLowerCase()} Claim ${claim}` : verb.toLowerCase()
   const target = `Pod ${pod} in StatefulSet ${set.metadata.name}`
   try {
-    await write()
+    // A deletion returns false if the pod was already gone.
+    if ((await write()) === false) return
     recorder.event(
       set,
       'Normal',

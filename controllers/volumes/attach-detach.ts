@@ -14,7 +14,7 @@ import type { PersistentVolume, Unsaved, VolumeAttachment } from '../../lib/api/
 import { objectKey } from '../../lib/client/index.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { createOnce, ignoreNotFound } from '../framework/errors.ts'
+import { createOnce } from '../framework/errors.ts'
 import { reportAttachedVolumes } from './attached-volumes.ts'
 import { reportAttachments } from './attachment-events.ts'
 import { isSingleNode, planAttachments, unmountWaitMaxMs } from './attachment-plan.ts'
@@ -80,10 +80,8 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
   const leaving = [...plan.awaited, ...plan.detach.map(({ spec }) => spec.nodeName)]
   waits.sinceMs = new Map(leaving.map((nodeName) => [nodeName, sinceMs(nodeName)]))
   await detach(context, plan.detach)
-  for (const nodeName of plan.attach) {
-    const resource = context.confirm()?.client.resource(volumeAttachments)
-    if (resource) await createOnce(resource.create(attachmentOf(context, volume, nodeName)))
-  }
+  for (const nodeName of plan.attach)
+    await createOnce(context.create(volumeAttachments, attachmentOf(context, volume, nodeName)))
   const message = `Multi-Attach error for volume "${name}" Volume is already exclusively attached to one node and can't be attached to another`
   for (const pod of plan.blocked)
     context.recorder(component).event(pod, 'Warning', 'FailedAttachVolume', message)
@@ -120,10 +118,7 @@ function isManaged({ metadata }: VolumeAttachment): boolean {
 }
 
 async function detach(context: ControllerContext, attachments: readonly VolumeAttachment[]): Promise<void> {
-  for (const attachment of attachments) {
-    const confirmed = context.confirm()
-    if (confirmed) await ignoreNotFound(confirmed.delete(volumeAttachments, attachment))
-  }
+  for (const attachment of attachments) await context.delete(volumeAttachments, attachment)
 }
 
 function attachmentOf(

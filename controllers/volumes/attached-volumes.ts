@@ -11,7 +11,6 @@ import type { Node, PersistentVolume, VolumeAttachment } from '../../lib/api/per
 import type { AttachedVolume } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
 
 const nodeIndex = 'node'
 
@@ -38,7 +37,7 @@ export function reportAttachedVolumes(setup: ControllerSetup): void {
 const notSeen = (): { hasAttachment: boolean } => ({ hasAttachment: false })
 
 async function reconcile(context: ControllerContext, node: Node): Promise<void> {
-  const { name, uid, annotations } = node.metadata
+  const { name, annotations } = node.metadata
   const attachments = context.read(volumeAttachments).byIndex(nodeIndex, name)
   const seen = context.memory(notSeen)
   seen.hasAttachment ||= attachments.length > 0
@@ -49,7 +48,5 @@ async function reconcile(context: ControllerContext, node: Node): Promise<void> 
   if (deepEqual(volumesAttached, node.status.volumesAttached ?? [])) return
   // In a merge patch, null deletes the field.
   const status = { volumesAttached: volumesAttached.length > 0 ? volumesAttached : null }
-  const patch = { metadata: { uid }, status }
-  const resource = context.confirm()?.client.resource(nodes)
-  if (resource) await ignoreNotFound(resource.patch(name, patch, { type: 'merge', subresource: 'status' }))
+  await context.patch(nodes, node, { status }, { type: 'merge', subresource: 'status' })
 }

@@ -4,7 +4,6 @@
  * Source: external-attacher `pkg/controller/csi_handler.go`.
  */
 import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
-import { withFields } from '../../lib/api/meta/json.ts'
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import { csiNodes } from '../../lib/api/storage/csi-node.ts'
 import { volumeCapabilityOf } from '../../lib/api/storage/csi-volumes.ts'
@@ -12,23 +11,20 @@ import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import type { VolumeAttachment } from '../../lib/api/persisted.ts'
 import type { VolumeAttachmentStatus } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ConfirmedContext, ControllerContext } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
+import type { ControllerContext } from '../framework/controller.ts'
 import { secretOf } from './csi-driver.ts'
-import { callAnywhere, confirmDriverCall, NoControllerService } from './drivers.ts'
+import { callAnywhere, NoControllerService } from './drivers.ts'
 
 /** Reconciles one VolumeAttachment. @throws ApiError or NetworkError, which cause a retry */
 export async function syncAttachment(
-  unconfirmed: ControllerContext,
+  context: ControllerContext,
   attachment: VolumeAttachment,
 ): Promise<void> {
   const finalizer = `external-attacher/${attachment.spec.attacher.replaceAll(/[./]/g, '-')}`
   const { finalizers = [], deletionTimestamp } = attachment.metadata
   const isHeld = finalizers.includes(finalizer)
   if (deletionTimestamp !== undefined ? !isHeld : attachment.status.attached === true) return
-  unconfirmed.read(persistentVolumes)
-  const context = confirmDriverCall(unconfirmed)
-  if (!context) return
+
   try {
     if (!(await attaches(context, attachment))) {
       // The driver needs no attach step, so it is just marked attached, as external-attacher does.
@@ -36,12 +32,12 @@ export async function syncAttachment(
       return
     }
     if (deletionTimestamp === undefined) {
-      const held = isHeld ? attachment : await withFinalizers(context, attachment, [...finalizers, finalizer])
-      await attach(context, held)
+      const metadata = { finalizers: [...finalizers, finalizer] }
+      const held = isHeld ? attachment : await context.setFields(volumeAttachments, attachment, { metadata })
+      if (held) await attach(context, held)
     } else {
       await detach(context, attachment)
-      const left = finalizers.filter((one) => one !== finalizer)
-      await withFinalizers(context, attachment, left)
+      await context.removeFinalizer(volumeAttachments, attachment, finalizer)
     }
   } catch (error) {
     // Without a reachable controller service, an external attacher is responsible.
@@ -49,39 +45,29 @@ export async function syncAttachment(
   }
 }
 
-async function withFinalizers(
-  context: ConfirmedContext,
-  attachment: VolumeAttachment,
-  finalizers: readonly string[],
-): Promise<VolumeAttachment> {
-  const next = { ...attachment, metadata: withFields(attachment.metadata, { finalizers }) }
-  const written = context.client.resource(volumeAttachments).update(next)
-  return (await ignoreNotFound(written)) ?? next
-}
-
 /** Whether the driver requires attach and detach calls. */
-async function attaches(context: ConfirmedContext, { spec }: VolumeAttachment): Promise<boolean> {
+async function attaches(context: ControllerContext, { spec }: VolumeAttachment): Promise<boolean> {
   const call = { driver: spec.attacher, method: 'ControllerGetCapabilities', request: {} } as const
   const { capabilities = [] } = await callAnywhere(context, call)
   return capabilities.some(({ rpc }) => rpc?.type === 'PUBLISH_UNPUBLISH_VOLUME')
 }
 
 async function write(
-  context: ConfirmedContext,
+  context: ControllerContext,
   attachment: VolumeAttachment,
   status: VolumeAttachmentStatus,
 ): Promise<void> {
-  await context.client.resource(volumeAttachments).updateStatus({ ...attachment, status })
+  await context.updateStatus(volumeAttachments, { ...attachment, status })
 }
 
-function partsOf(context: ConfirmedContext, { spec }: VolumeAttachment) {
+function partsOf(context: ControllerContext, { spec }: VolumeAttachment) {
   const volume = context.read(persistentVolumes).get(undefined, spec.source.persistentVolumeName ?? '')
   const known = context.read(csiNodes).get(undefined, spec.nodeName)
   const nodeId = known?.spec.drivers.find(({ name }) => name === spec.attacher)?.nodeID
   return { spec: volume?.spec ?? {}, csi: volume?.spec.csi, nodeId }
 }
 
-async function attach(context: ConfirmedContext, attachment: VolumeAttachment): Promise<void> {
+async function attach(context: ControllerContext, attachment: VolumeAttachment): Promise<void> {
   const { spec, csi, nodeId } = partsOf(context, attachment)
   const { attacher, nodeName } = attachment.spec
   try {
@@ -107,7 +93,7 @@ async function attach(context: ConfirmedContext, attachment: VolumeAttachment): 
   }
 }
 
-async function detach(context: ConfirmedContext, attachment: VolumeAttachment): Promise<void> {
+async function detach(context: ControllerContext, attachment: VolumeAttachment): Promise<void> {
   const { csi, nodeId } = partsOf(context, attachment)
   // There is nothing to detach if the volume or node no longer exists.
   if (csi === undefined || nodeId === undefined) return

@@ -103,20 +103,19 @@ async function reconcileClaim(
       return bind(context, { claim, volume: plan.volume })
     case 'take-class': {
       const next = { ...claim, spec: { ...claim.spec, storageClassName: plan.name } }
-      await context.confirm()?.client.resource(persistentVolumeClaims, claim.metadata.namespace).update(next)
+      await context.update(persistentVolumeClaims, next)
       return undefined
     }
     case 'provision':
       await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Pending'))
       return undefined
     case 'pend':
-      if (await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Pending')))
-        report(context, claim, plan.event)
+      await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Pending'))
+      report(context, claim, plan.event)
       return { requeueAfterMs: Math.min(resyncMs, ...unscheduled.map(leftMs).filter((ms) => ms > 0)) }
-    case 'lose': {
-      const written = await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Lost'))
-      return written && claim.status.phase !== 'Lost' ? report(context, claim, plan.event) : undefined
-    }
+    case 'lose':
+      await setClaimStatus(context, claim, statusWithoutVolume(claim, 'Lost'))
+      return claim.status.phase === 'Lost' ? undefined : report(context, claim, plan.event)
     default:
       return unreachable(plan)
   }
@@ -144,8 +143,8 @@ async function reconcileVolume(context: ControllerContext, volume: PersistentVol
     case 'mismatch':
       return claim && reportMismatch(context, volume, claim)
     case 'unbind': {
-      const free = await context.confirm()?.client.resource(persistentVolumes).update(unboundVolume(volume))
-      if (free) await setVolumePhase(context, free, { phase: 'Available' })
+      const free = await context.update(persistentVolumes, unboundVolume(volume))
+      await setVolumePhase(context, free, { phase: 'Available' })
       return
     }
     case 'reclaim':
@@ -175,8 +174,8 @@ async function reclaim(context: ControllerContext, volume: PersistentVolume): Pr
     return
   }
   const fail = async (reason: string, message: string): Promise<void> => {
-    if (await setVolumePhase(context, volume, { phase: 'Failed', message }))
-      context.recorder(component).event(volume, 'Warning', reason, message)
+    await setVolumePhase(context, volume, { phase: 'Failed', message })
+    context.recorder(component).event(volume, 'Warning', reason, message)
   }
   const policy = volume.spec.persistentVolumeReclaimPolicy
   if (policy === 'Recycle') return fail('VolumeFailedRecycle', 'No recycler plugin found for the volume!')

@@ -1,7 +1,6 @@
 /**
  * Writes the binding between a PVC and a PV, and their phases. Every write has a resourceVersion
- * precondition. Others act on a phase, as an external provisioner does on Released, so each needs
- * confirmation.
+ * precondition.
  */
 import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
@@ -17,33 +16,27 @@ export interface VolumePhase {
   readonly message?: string | undefined
 }
 
-/** Updates the PV's phase if it differs. Returns undefined if that is not confirmed. */
+/** Updates the PV's phase if it differs.  */
 export async function setVolumePhase(
   context: ControllerContext,
   volume: PersistentVolume,
   { phase, reason, message }: VolumePhase,
-): Promise<PersistentVolume | undefined> {
+): Promise<PersistentVolume> {
   const known = volume.status
   const lastPhaseTransitionTime = known.phase === phase ? known.lastPhaseTransitionTime : context.now()
   const status = { phase, reason, message, lastPhaseTransitionTime }
   if (deepEqual(known, status)) return volume
-  return await context
-    .confirm()
-    ?.client.resource(persistentVolumes)
-    .updateStatus({ ...volume, status })
+  return await context.updateStatus(persistentVolumes, { ...volume, status })
 }
 
-/** Updates the PVC's status if it differs. Returns undefined if that is not confirmed. */
+/** Updates the PVC's status if it differs.  */
 export async function setClaimStatus(
   context: ControllerContext,
   claim: PersistentVolumeClaim,
   status: PersistentVolumeClaimStatus,
-): Promise<PersistentVolumeClaim | undefined> {
+): Promise<PersistentVolumeClaim> {
   if (deepEqual(claim.status, status)) return claim
-  return await context
-    .confirm()
-    ?.client.resource(persistentVolumeClaims, claim.metadata.namespace)
-    .updateStatus({ ...claim, status })
+  return await context.updateStatus(persistentVolumeClaims, { ...claim, status })
 }
 
 /** The status of a claim without a volume. */
@@ -78,14 +71,10 @@ export async function bind(
   { claim, volume }: { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume },
 ): Promise<void> {
   const tied = volumeBoundTo(volume, claim)
-  const written =
-    tied === volume ? volume : await context.confirm()?.client.resource(persistentVolumes).update(tied)
-  if (!written || !(await setVolumePhase(context, written, { phase: 'Bound' }))) return
+  const written = tied === volume ? volume : await context.update(persistentVolumes, tied)
+  await setVolumePhase(context, written, { phase: 'Bound' })
   const named = claimBoundTo(claim, volume)
-  const { namespace } = claim.metadata
-  const known =
-    named === claim
-      ? claim
-      : await context.confirm()?.client.resource(persistentVolumeClaims, namespace).update(named)
-  if (known) await setClaimStatus(context, known, statusWithVolume(known, volume))
+
+  const known = named === claim ? claim : await context.update(persistentVolumeClaims, named)
+  await setClaimStatus(context, known, statusWithVolume(known, volume))
 }

@@ -18,16 +18,10 @@ import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { CSINode, Node, StorageClass } from '../../lib/api/persisted.ts'
 import type { CSIStorageCapacity } from '../../lib/api/types.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
-import type {
-  ConfirmedContext,
-  ControllerContext,
-  ControllerSetup,
-  ReconcileResult,
-} from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
+import type { ControllerContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
 import { existence } from '../framework/reads.ts'
 import { driverParameters } from './csi-driver.ts'
-import { callAnywhere, confirmDriverCall, NoControllerService } from './drivers.ts'
+import { callAnywhere, NoControllerService } from './drivers.ts'
 
 const namespace = 'kube-system'
 const managedBy = 'csi.storage.k8s.io/managed-by'
@@ -92,12 +86,11 @@ async function reconcile(context: ControllerContext, className: string): Promise
   const segments = isWanted
     ? segmentsOf(storageClass.provisioner, drivers, (name) => labelled.get(undefined, name))
     : []
-  const confirmed = confirmDriverCall(context)
-  if (!confirmed) return
-  const wanted = isWanted ? await measure(confirmed, storageClass, segments) : []
+
+  const wanted = isWanted ? await measure(context, storageClass, segments) : []
   for (const known of published)
     if (!wanted.some(({ metadata }) => metadata.name === known.metadata.name))
-      await ignoreNotFound(confirmed.delete(csiStorageCapacities, known))
+      await context.delete(csiStorageCapacities, known)
   for (const next of wanted) {
     const known = published.find(({ metadata }) => metadata.name === next.metadata.name)
     if (!known || !deepEqual(capacityFields(known), capacityFields(next)))
@@ -111,7 +104,7 @@ function capacityFields({ capacity, maximumVolumeSize }: CSIStorageCapacity) {
 }
 
 async function measure(
-  context: ConfirmedContext,
+  context: ControllerContext,
   storageClass: StorageClass,
   segments: readonly Segment[],
 ): Promise<readonly CSIStorageCapacity[]> {

@@ -13,7 +13,7 @@ import type { Node, PersistentVolume, PersistentVolumeClaim, StorageClass } from
 import type { PersistentVolumeSpec } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
-import type { ConfirmedContext, ControllerContext, ControllerSetup } from '../framework/controller.ts'
+import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
 
 export interface ProvisionRequest {
   /** The volume's name, which is stable across retries. */
@@ -63,12 +63,12 @@ const callTimeoutMs = 120_000
 
 /** Calls a driver through a node's kubelet. @throws ApiError, NetworkError */
 export async function callDriver<M extends CsiMethod>(
-  { client }: ConfirmedContext,
+  context: ControllerContext,
   nodeName: string,
   call: CsiCall<M>,
 ): Promise<CsiCalls[M]['response']> {
   const options = { timeoutMs: callTimeoutMs }
-  const response = await client.resource(nodes).createSubresource(nodeName, storagePath, call, options)
+  const response = await context.post(nodes, { name: nodeName, subresource: storagePath }, call, options)
   return trusted<CsiCalls[M]['response']>(response ?? {})
 }
 
@@ -111,13 +111,6 @@ export function watchDrivers(setup: ControllerSetup): void {
     )
 }
 
-/** `confirm` for a reconcile that will call a driver, because such a call reads further caches. */
-export function confirmDriverCall(context: ControllerContext): ConfirmedContext | undefined {
-  context.read(csiNodes)
-  context.read(pods)
-  return context.confirm()
-}
-
 /**
  * Whether the driver runs its own sidecar for `method`. Nothing in the API ties the two together, so this
  * looks for a sidecar whose pod names the driver, or the driver's socket.
@@ -141,7 +134,7 @@ export function hasOwnSidecar(context: ControllerContext, driver: string, method
  * @throws the driver's error; NoControllerService
  */
 export async function callAnywhere<M extends CsiMethod>(
-  context: ConfirmedContext,
+  context: ControllerContext,
   call: CsiCall<M>,
   preferred?: string,
 ): Promise<CsiCalls[M]['response']> {

@@ -63,9 +63,8 @@ async function reconcile(context: ControllerContext, pod: Pod): Promise<void> {
     const known = context.read(persistentVolumeClaims).get(namespace, claim.metadata.name)
     const problem = known && foreignClaimProblem(pod, known)
     if (problem !== undefined) fail(problem)
-    const claims = known ? undefined : context.confirm()?.client.resource(persistentVolumeClaims, namespace)
     try {
-      if (claims) await createOnce(claims.create(claim))
+      if (!known) await createOnce(context.create(persistentVolumeClaims, claim))
     } catch (error) {
       if (!context.signal.aborted) fail(`create PVC ${claim.metadata.name}: ${messageOf(error)}`)
       throw error

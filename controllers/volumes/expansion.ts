@@ -20,16 +20,10 @@ import { isConflict } from '../../lib/api/meta/status.ts'
 import { compareQuantities, formatQuantity, quantityOf, toWhole } from '../../lib/api/meta/quantity.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ConfirmedContext, Controller, ControllerContext } from '../framework/controller.ts'
+import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { setClaimStatus } from './binding.ts'
 import { driverFor } from './driver-choice.ts'
-import {
-  confirmDriverCall,
-  hasOwnSidecar,
-  NoControllerService,
-  type StorageDriver,
-  watchDrivers,
-} from './drivers.ts'
+import { hasOwnSidecar, NoControllerService, type StorageDriver, watchDrivers } from './drivers.ts'
 import { modifyVolume, needsModification } from './modification.ts'
 
 const component = 'volume_expand'
@@ -49,19 +43,18 @@ export const volumeExpander: Controller = {
   },
 }
 
-async function reconcile(unconfirmed: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
-  const volume = unconfirmed.read(persistentVolumes).get(undefined, claim.spec.volumeName ?? '')
+async function reconcile(context: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
+  const volume = context.read(persistentVolumes).get(undefined, claim.spec.volumeName ?? '')
   if (volume === undefined || volume.spec.claimRef?.uid !== claim.metadata.uid) return
-  const context = confirmDriverCall(unconfirmed)
-  if (!context) return
+
   const recorder = context.recorder(component)
   const driver = driverFor(context, volume.metadata.annotations?.[provisionedByAnnotation] ?? '')
   if (driver === undefined || hasOwnSidecar(context, volume.spec.csi?.driver ?? '', 'ControllerExpandVolume'))
     return reportExternal(context, claim)
   // Only the kubelet's filesystem expansion remains.
   if (waitsForNode(claim)) return
-  const write = async (of: PersistentVolumeClaim, growth: ExpansionStage) =>
-    (await setClaimStatus(context, of, expansionStatus(of, growth, context.now()))) ?? of
+  const write = (of: PersistentVolumeClaim, growth: ExpansionStage) =>
+    setClaimStatus(context, of, expansionStatus(of, growth, context.now()))
   // A retry keeps the last error: a changed status would bring the claim back without its backoff.
   const updated = isResizing(claim) ? claim : await write(claim, { state: 'requested' })
   try {
@@ -97,14 +90,14 @@ interface Work {
   readonly driver: StorageDriver
 }
 
-async function grow(context: ConfirmedContext, { claim, volume, driver }: Work): Promise<ExpansionStage> {
+async function grow(context: ControllerContext, { claim, volume, driver }: Work): Promise<ExpansionStage> {
   const wanted = requestedStorage(claim)
   const { sizeBytes, needsNode } = await driver.expand(volume, toWhole(wanted))
   const size = sizeBytes > toWhole(wanted) ? quantityOf(sizeBytes, 'BinarySI') : wanted
   const storage = formatQuantity(size)
   if (compareQuantities(storageOf(volume.spec.capacity), size) < 0) {
     const spec = { ...volume.spec, capacity: { ...volume.spec.capacity, storage } }
-    await context.client.resource(persistentVolumes).update({ ...volume, spec })
+    await context.update(persistentVolumes, { ...volume, spec })
   }
   if (needsNode) return { state: 'waits-for-node', storage }
   context.recorder(component).event(claim, 'Normal', 'VolumeResizeSuccessful', 'Resize volume succeeded')

@@ -8,7 +8,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { setClaimStatus } from './binding.ts'
 import { mutableParametersOf, secretOf } from './csi-driver.ts'
-import { callAnywhere, confirmDriverCall, NoControllerService } from './drivers.ts'
+import { callAnywhere, NoControllerService } from './drivers.ts'
 
 export function needsModification({ spec, status }: PersistentVolumeClaim): boolean {
   if (status.phase !== 'Bound') return false
@@ -19,14 +19,10 @@ export function needsModification({ spec, status }: PersistentVolumeClaim): bool
   )
 }
 
-export async function modifyVolume(
-  unconfirmed: ControllerContext,
-  claim: PersistentVolumeClaim,
-): Promise<void> {
-  const volume = unconfirmed.read(persistentVolumes).get(undefined, claim.spec.volumeName ?? '')
+export async function modifyVolume(context: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
+  const volume = context.read(persistentVolumes).get(undefined, claim.spec.volumeName ?? '')
   if (volume?.spec.claimRef?.uid !== claim.metadata.uid) return
-  const context = confirmDriverCall(unconfirmed)
-  if (!context) return
+
   const recorder = context.recorder('volume_modify')
   const target = claim.spec.volumeAttributesClassName
   const write = (fields: PersistentVolumeClaim['status']) =>
@@ -45,7 +41,7 @@ export async function modifyVolume(
     }
     await callAnywhere(context, { driver: csi.driver, method: 'ControllerModifyVolume', request })
     const spec = { ...volume.spec, volumeAttributesClassName: target }
-    await context.client.resource(persistentVolumes).update({ ...volume, spec })
+    await context.update(persistentVolumes, { ...volume, spec })
     await write({ currentVolumeAttributesClassName: target, modifyVolumeStatus: undefined })
     recorder.event(claim, 'Normal', 'VolumeModifySuccessful', `The volume has the attributes of "${target}"`)
   } catch (error) {

@@ -23,7 +23,6 @@ import type {
   ControllerSetup,
   ObjectReconciler,
 } from '../framework/controller.ts'
-import { ignoreNotFound } from '../framework/errors.ts'
 import { podsUsing, watchPodsByClaim } from './claim-pods.ts'
 
 /** The desired finalizers, or undefined if they are unchanged. Pure. */
@@ -120,8 +119,7 @@ function protect<T extends ApiObject>(
       const { metadata } = object
       const isKept = metadata.deletionTimestamp !== undefined && isUsed(context, object)
       const finalizers = planProtection(metadata, finalizer, isKept)
-      const objects = finalizers && context.confirm()?.client.resource(resource, metadata.namespace)
-      if (objects) await ignoreNotFound(objects.update({ ...object, metadata: { ...metadata, finalizers } }))
+      if (finalizers) await context.setFields(resource, object, { metadata: { finalizers } })
     },
   })
 }

@@ -16,15 +16,13 @@ import {
   selectedNodeAnnotation,
   withAnnotation,
 } from '../../lib/api/core/volume-binding.ts'
-import { withFields } from '../../lib/api/meta/json.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { Node, PersistentVolume, PersistentVolumeClaim, Unsaved } from '../../lib/api/persisted.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ConfirmedContext, ControllerContext } from '../framework/controller.ts'
+import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
 import { driverFor } from './driver-choice.ts'
 import {
-  confirmDriverCall,
   NoControllerService,
   type ProvisionedSpec,
   type ProvisionRequest,
@@ -39,16 +37,15 @@ const component = 'persistentvolume-controller'
  * Provisions a volume for a PVC whose plan asks for that.
  * @throws ApiError or NetworkError, which cause a retry
  */
-export async function provision(unconfirmed: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
-  if (unconfirmed.read(persistentVolumes).get(undefined, volumeNameOf(claim))) return
+export async function provision(context: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
+  if (context.read(persistentVolumes).get(undefined, volumeNameOf(claim))) return
   const className = claimClassOf(claim)
-  const storageClass = unconfirmed.read(storageClasses).get(undefined, className)
+  const storageClass = context.read(storageClasses).get(undefined, className)
   const nodeName = claim.metadata.annotations?.[selectedNodeAnnotation]
   const labelsOf = ({ metadata }: Node) => metadata.labels ?? {}
   const node =
-    nodeName === undefined ? undefined : unconfirmed.read(nodes).only(labelsOf).get(undefined, nodeName)
-  const context = confirmDriverCall(unconfirmed)
-  if (!context) return
+    nodeName === undefined ? undefined : context.read(nodes).only(labelsOf).get(undefined, nodeName)
+
   const recorder = context.recorder(component)
   const fail = (message: string) => recorder.event(claim, 'Warning', 'ProvisioningFailed', message)
   if (storageClass === undefined) return fail(`storageclass.storage.k8s.io "${className}" not found`)
@@ -77,19 +74,18 @@ function volumeNameOf({ metadata }: PersistentVolumeClaim): string {
 
 /** External provisioners look for this annotation. Returns whether it was missing. */
 async function noteProvisioner(
-  { client }: ConfirmedContext,
+  context: ControllerContext,
   claim: PersistentVolumeClaim,
   provisioner: string,
 ): Promise<boolean> {
   let annotated = claim
   for (const key of provisionerAnnotations) annotated = withAnnotation(annotated, key, provisioner)
-  if (annotated !== claim)
-    await client.resource(persistentVolumeClaims, claim.metadata.namespace).update(annotated)
+  if (annotated !== claim) await context.update(persistentVolumeClaims, annotated)
   return annotated !== claim
 }
 
 async function makeVolume(
-  context: ConfirmedContext,
+  context: ControllerContext,
   driver: StorageDriver,
   request: ProvisionRequest,
 ): Promise<void> {
@@ -116,7 +112,7 @@ async function makeVolume(
     throw error
   }
   const volume = volumeFrom(request, spec)
-  await createOnce(context.client.resource(persistentVolumes).create(volume))
+  await createOnce(context.create(persistentVolumes, volume))
   const message = `Successfully provisioned volume ${request.name}`
   recorder.event(claim, 'Normal', 'ProvisioningSucceeded', message)
 }
@@ -159,11 +155,9 @@ export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): Un
 }
 
 /** Removing the selected-node annotation makes the scheduler choose again. */
-async function requestRescheduling(context: ConfirmedContext, claim: PersistentVolumeClaim): Promise<void> {
+async function requestRescheduling(context: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
   const free = withAnnotation(claim, selectedNodeAnnotation, undefined)
-  if (free === claim) return
-  const claims = context.client.resource(persistentVolumeClaims, claim.metadata.namespace)
-  await ignoreNotFound(claims.update(free))
+  if (free !== claim) await ignoreNotFound(context.update(persistentVolumeClaims, free))
 }
 
 /**
@@ -171,7 +165,7 @@ async function requestRescheduling(context: ConfirmedContext, claim: PersistentV
  * @throws ApiError or NetworkError if the driver fails
  */
 export async function removeStorage(
-  unconfirmed: ControllerContext,
+  context: ControllerContext,
   volume: PersistentVolume,
 ): Promise<string | undefined> {
   const { annotations, finalizers = [], deletionTimestamp } = volume.metadata
@@ -181,12 +175,9 @@ export async function removeStorage(
     return volume.spec.csi ? undefined : 'it was not dynamically provisioned, so no driver can delete it'
   const isHeld = finalizers.includes(storageFinalizer)
   if (deletionTimestamp !== undefined && !isHeld) return undefined
-  // Read these before `confirm`, because the drivers look up the volume's node or class.
-  unconfirmed.read(nodes)
-  unconfirmed.read(storageClasses)
-  const context = confirmDriverCall(unconfirmed)
+
   // An external provisioner deletes its own volumes when it sees the Released phase.
-  const driver = context && driverFor(context, provisioner)
+  const driver = driverFor(context, provisioner)
   if (!driver) return undefined
   try {
     await driver.remove(volume)
@@ -194,11 +185,7 @@ export async function removeStorage(
     if (error instanceof NoControllerService) return undefined
     throw error
   }
-  const left = finalizers.filter((one) => one !== storageFinalizer)
-  const free = { ...volume, metadata: withFields(volume.metadata, { finalizers: left }) }
-  const latest = isHeld
-    ? await ignoreNotFound(context.client.resource(persistentVolumes).update(free))
-    : volume
-  if (latest && !deletionTimestamp) await ignoreNotFound(context.delete(persistentVolumes, latest))
+  const latest = await context.removeFinalizer(persistentVolumes, volume, storageFinalizer)
+  if (latest && !deletionTimestamp) await context.delete(persistentVolumes, latest)
   return undefined
 }

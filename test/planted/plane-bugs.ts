@@ -99,14 +99,22 @@ export const planeBugs: readonly Patch[] = [
   {
     name: 'the-collector-orphans-only-cached-dependents',
     file: 'controllers/garbage-collector/orphaning.ts',
-    find: 'collector.listDependents(namespace)',
-    replace: 'Promise.resolve({ byOwner: new Map(), unreadable: [] })',
+    find: 'collector.kinds.catchUp(orphanPatience)',
+    replace: 'Promise.resolve([])',
   },
   {
     name: 'the-collector-does-not-wait-for-discovered-kinds',
-    file: 'controllers/garbage-collector/controller.ts',
-    find: 'owner && covered.has(owner)',
-    replace: 'owner && covered.add(owner)',
+    file: 'controllers/framework/all-kinds.ts',
+    find: '...this.#common, ...kinds,',
+    replace: '...this.#common,',
+    workload: 'custom-owners',
+  },
+  {
+    name: 'one-failed-probe-counts-as-a-failure',
+    file: 'kubelet/probes/container-probes.ts',
+    find: 'const hasFailed = tally.failures >=',
+    replace: 'const hasFailed = tally.failures >= 1 || 0 >=',
+    workload: 'containers',
   },
   {
     name: 'a-recreate-rollout-does-not-wait-for-old-pods',

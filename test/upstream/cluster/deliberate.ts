@@ -52,6 +52,15 @@ export const deliberate: readonly Deliberate[] = [
     explains: (_, history) => history.includes('deprecated.deployment.rollback.to'),
   },
   {
+    when: "A CronJob's schedule or time zone is edited",
+    kubernetes: 'It starts a Job for a time of the new schedule that lies between the last run and the edit',
+    skedia: 'Its next run is the first time after the edit, because the earlier ones were never due',
+    explains: (_, history) =>
+      /^status CronJob\S+ status\.lastScheduleTime[\s\S]*^apply CronJob\S+ spec\.(schedule|timeZone)/m.test(
+        history,
+      ),
+  },
+  {
     when: "A daemon pod's node gets a `NoSchedule` taint",
     kubernetes: "The DaemonSet's status is stale until something else changes",
     skedia: 'It counts the pod as misscheduled at once',

@@ -1,0 +1,223 @@
+/**
+ * The barrier for a controller that depends on every kind, as the garbage collector does. In a healthy
+ * cluster it costs one request for bookmarks, however many kinds there are.
+ *
+ * One broken kind must not stop such a controller for good. A cache that fails to catch up therefore begins
+ * an *outage*, and one task retries it until it succeeds. A caller waits only until the outage has lasted for
+ * as long as that caller is patient. After that, callers are told at once that the kind is missing.
+ */
+import type { Resource } from '../../lib/api/kind.ts'
+import { serviceUnavailable } from '../../lib/api/meta/status.ts'
+import type { Persisted } from '../../lib/api/persisted.ts'
+import { type ApiObject, coalesceReads, type SharedInformer } from '../../lib/client/index.ts'
+import { deferred } from '../../lib/platform/async/deferred.ts'
+import { untilAborted } from '../../lib/platform/async/signals.ts'
+import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
+import { type Clock, pollingClock, sleep } from '../../lib/platform/clock.ts'
+import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
+import { backoffMs, deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
+import type { DiscoveredKinds } from './discovered-kinds.ts'
+
+/**
+ * How long Kubernetes' garbage collector waits for a kind. Every caller waits that long for a common kind.
+ */
+export const kindWaitMs = 30_000
+const retries = { baseMs: 250, maxMs: 10_000 }
+
+/** How long a caller waits for a kind. Calls that pass the same object share their requests. */
+export interface Patience {
+  /** Names the caller in `skedia status`, such as `a foreground deletion`. */
+  readonly purpose: string
+  /** The wait for a discovered kind. */
+  readonly waitMs: number
+  /**
+   * An extension server can show that its watch is current only by a new list. Without this option its open
+   * watch is trusted, as in Kubernetes.
+   */
+  readonly listsAggregated: boolean
+}
+
+/** A kind, or an API whose kinds are unknown. */
+interface Needed {
+  /** `resource.group`, or `group/version`. */
+  readonly name: string
+  readonly current: (signal: AbortSignal) => Promise<unknown>
+}
+
+interface Outage {
+  sinceMs: number
+  /** Gives the number of the attempt that has succeeded. */
+  readonly ended: Promise<number>
+}
+
+export function resourceName({ group, resource }: Pick<Resource, 'group' | 'resource'>): string {
+  return group === '' ? resource : `${resource}.${group}`
+}
+
+export class AllKinds {
+  readonly discovered: DiscoveredKinds
+  readonly #clock: Clock
+  readonly #tasks: TaskGroup
+  readonly #common: readonly Needed[]
+  readonly #outages = new Map<string, Outage>()
+  /** Numbers the attempts to end an outage. */
+  #attemptCount = 0
+  readonly #waits = new Set<{ readonly text: string; readonly sinceMs: number }>()
+
+  /**
+   * Resolves when the handlers have seen every write from before the call, except in the kinds and APIs whose
+   * names it returns. @throws ApiError or NetworkError if the kinds cannot be discovered
+   */
+  readonly catchUp: (patience: Patience) => Promise<readonly string[]> = coalesceReads((patience) =>
+    this.#catchUp(patience),
+  )
+
+  constructor(
+    clock: Clock,
+    tasks: TaskGroup,
+    discovered: DiscoveredKinds,
+    common: ReadonlyMap<Resource, SharedInformer<Persisted<ApiObject>>>,
+  ) {
+    this.discovered = discovered
+    this.#clock = clock
+    this.#tasks = tasks
+    this.#common = [...common].map(([resource, informer]) => awaitedKind(resource, informer))
+    // An outage begins without a caller too, so that the first deletion after a long one does not wait.
+    discovered.onDiscovery(() => {
+      for (const api of discovered.unknownApis())
+        this.#beginOutage(this.#awaitedApi(api), clock.monotonicMs())
+      for (const { resource, cache } of discovered.served())
+        if (!['loading', 'loaded'].includes(cache.informer.state()))
+          this.#beginOutage(awaitedKind(resource, cache.informer), clock.monotonicMs())
+    })
+  }
+
+  get hasOutage(): boolean {
+    return this.#outages.size > 0
+  }
+
+  /** Describes the callers that have waited for some seconds. */
+  waits(): readonly string[] {
+    const nowMs = this.#clock.monotonicMs()
+    return [...this.#waits]
+      .filter(({ sinceMs }) => nowMs - sinceMs >= deadlinesMs.stall)
+      .map(({ text }) => text)
+  }
+
+  async #catchUp(patience: Patience): Promise<readonly string[]> {
+    const done = new Set<string>()
+    const missing: string[] = []
+    const wait = async (awaited: Needed): Promise<void> => {
+      done.add(awaited.name)
+      if (!(await this.#wait(awaited, patience))) missing.push(awaited.name)
+    }
+    await this.discovered.catchUp()
+    // An extension server can add a kind without any change of its APIService.
+    if (patience.listsAggregated) await this.discovered.discover()
+    // An API that becomes available during the wait brings further kinds.
+    for (;;) {
+      const left = this.#awaited(patience).filter(({ name }) => !done.has(name))
+      if (left.length === 0) return missing.toSorted()
+      await Promise.all(left.map(wait))
+    }
+  }
+
+  #awaited({ listsAggregated }: Pick<Patience, 'listsAggregated'>): readonly Needed[] {
+    const kinds = this.discovered
+      .served()
+      .filter(({ cache }) => listsAggregated || !cache.isAggregated || cache.informer.state() !== 'loaded')
+      .map(({ resource, cache }) => awaitedKind(resource, cache.informer))
+    return [...this.#common, ...kinds, ...this.discovered.unknownApis().map((api) => this.#awaitedApi(api))]
+  }
+
+  #awaitedApi(name: string): Needed {
+    const current = async (): Promise<void> => {
+      await this.discovered.discover()
+      if (this.discovered.unknownApis().includes(name)) throw serviceUnavailable(`${name} is unavailable`)
+    }
+    return { name, current }
+  }
+
+  /** Returns false if the caller's patience ends first. */
+  async #wait(awaited: Needed, patience: Patience): Promise<boolean> {
+    const waitMs = this.#common.includes(awaited) ? kindWaitMs : patience.waitMs
+    const { signal } = this.#tasks
+    const startMs = this.#clock.monotonicMs()
+    const wait = {
+      text: `${patience.purpose} waits up to ${waitMs / 1000} s for ${awaited.name}`,
+      sinceMs: startMs,
+    }
+    const earlierCount = this.#attemptCount
+    this.#waits.add(wait)
+    try {
+      for (;;) {
+        const outage = this.#outages.get(awaited.name)
+        const leftMs = Math.min(startMs, outage?.sinceMs ?? startMs) + waitMs - this.#clock.monotonicMs()
+        sometimes('controllers: a kind that cannot be read is given up', leftMs <= 0)
+        if (leftMs <= 0) return false
+        const work = outage ? untilAborted(outage.ended, signal) : awaited.current(signal)
+        if (!(await this.#succeeds(work, leftMs))) this.#beginOutage(awaited, startMs)
+        else if (!outage || (await outage.ended) > earlierCount) return true
+      }
+    } finally {
+      this.#waits.delete(wait)
+    }
+  }
+
+  async #succeeds(work: Promise<unknown>, withinMs: number): Promise<boolean> {
+    const { promise, resolve } = deferred<boolean>()
+    const timer = this.#clock.setTimer(withinMs, () => resolve(false))
+    work.then(
+      () => resolve(true),
+      () => resolve(false),
+    )
+    const isDone = await promise
+    timer.cancel()
+    this.#tasks.signal.throwIfAborted()
+    return isDone
+  }
+
+  #beginOutage(awaited: Needed, sinceMs: number): void {
+    if (this.#outages.has(awaited.name)) return
+    const { promise: ended, resolve } = deferred<number>()
+    const outage = { sinceMs, ended }
+    this.#outages.set(awaited.name, outage)
+    this.#tasks.run(`outage of ${awaited.name}`, async (signal) => {
+      for (let count = 0; ; count += 1) {
+        this.#attemptCount += 1
+        const attempt = this.#attemptCount
+        if (await this.#isOver(awaited, outage, signal)) {
+          this.#outages.delete(awaited.name)
+          return resolve(attempt)
+        }
+        await sleep(pollingClock(this.#clock), backoffMs(retries, count), signal)
+      }
+    })
+  }
+
+  async #isOver({ name }: Needed, outage: Outage, signal: AbortSignal): Promise<boolean> {
+    try {
+      await this.discovered.catchUp()
+    } catch {
+      // The apiserver itself fails, so the time until now says nothing about this kind.
+      outage.sinceMs = this.#clock.monotonicMs()
+      return false
+    }
+    const awaited = this.#awaited({ listsAggregated: true }).find((each) => each.name === name)
+    try {
+      await awaited?.current(signal)
+      return true
+    } catch {
+      return false
+    }
+  }
+}
+
+function awaitedKind(resource: Resource, informer: SharedInformer<Persisted<ApiObject>>): Needed {
+  const current = (signal: AbortSignal): Promise<unknown> => {
+    // A kind is given up only if its list fails too.
+    informer.listIfSilent()
+    return informer.current(signal)
+  }
+  return { name: resourceName(resource), current }
+}

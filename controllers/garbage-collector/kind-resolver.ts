@@ -1,0 +1,76 @@
+/**
+ * Finds the resource that an owner reference names, and remembers the objects that wait for an unknown one.
+ */
+import { findKindByGvk } from '../../lib/api/catalog.ts'
+import type { Resource } from '../../lib/api/kind.ts'
+import { parseApiVersion } from '../../lib/api/meta/owner.ts'
+import type { ControllerEnvironment } from '../framework/controller.ts'
+import type { DiscoveredKinds } from '../framework/discovered-kinds.ts'
+import type { Identity, OwnerGraph } from './graph.ts'
+
+export class KindResolver {
+  readonly #environment: ControllerEnvironment
+  readonly #discovered: DiscoveredKinds
+  readonly #graph: OwnerGraph
+  /** By the uid of a waiting object, the identity whose kind is unknown: its own, or that of an owner. */
+  readonly #unknown = new Map<string, Identity>()
+
+  /** `requeue` gets the uid of each waiting object whose kind has been discovered. */
+  constructor(
+    environment: ControllerEnvironment,
+    discovered: DiscoveredKinds,
+    graph: OwnerGraph,
+    requeue: (uid: string) => void,
+  ) {
+    this.#environment = environment
+    this.#discovered = discovered
+    this.#graph = graph
+    discovered.onDiscovery(() => {
+      for (const [uid, identity] of this.#unknown) {
+        if (graph.get(uid) && !this.#find(identity)) continue
+        this.#unknown.delete(uid)
+        requeue(uid)
+      }
+    })
+  }
+
+  /** Returns undefined if the kind is unknown, and then lets `uid` wait. @throws ApiError, NetworkError */
+  async resolve(identity: Identity, uid: string): Promise<Resource | undefined> {
+    const known = this.#find(identity)
+    if (known) return known
+    const isNew = !this.#unknown.has(uid)
+    // The kind may belong to a CRD that was created a moment ago.
+    if (isNew) await this.#discovered.discover()
+    const found = this.#find(identity)
+    if (found) return found
+    this.#unknown.set(uid, identity)
+    if (isNew && !this.#discovered.find(identity.apiVersion, identity.kind)) this.#report(identity, uid)
+    return undefined
+  }
+
+  /** A reference to a version that has never been served cannot be resolved, as in Kubernetes. */
+  #find({ apiVersion, kind }: Identity): Resource | undefined {
+    const { group, version } = parseApiVersion(apiVersion)
+    const builtIn = findKindByGvk(group, version, kind)
+    if (builtIn?.verbs.includes('get')) return builtIn
+    return this.#discovered.hasServed(apiVersion) ? this.#discovered.find(apiVersion, kind) : undefined
+  }
+
+  #report({ apiVersion, kind }: Identity, uid: string): void {
+    const { group } = parseApiVersion(apiVersion)
+    const message = `an ownerRef has the kind ${group ? `${kind}.${group}` : kind}, which the cluster does not serve; until the reference is corrected, this object is not collected and may block its owner's deletion`
+    const node = this.#graph.get(uid)
+    for (const { identity } of node?.isVirtual === false ? [node] : this.#graph.dependentsOf(uid))
+      warn(this.#environment, identity, 'OwnerRefUnknownKind', message)
+  }
+}
+
+export function warn(
+  { recorder }: ControllerEnvironment,
+  identity: Identity,
+  reason: string,
+  message: string,
+): void {
+  const { apiVersion, kind, ...metadata } = identity
+  recorder('garbage-collector-controller').event({ apiVersion, kind, metadata }, 'Warning', reason, message)
+}
