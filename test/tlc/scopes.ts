@@ -169,6 +169,19 @@ export const scopes: readonly Scope[] = [
     ],
   },
   {
+    name: 'barrier',
+    bounds: '2 caches, 3 changes, any number of lists and reconciles',
+    model: {
+      module: 'Barrier',
+      constants: { Kinds: '{"a", "b"}', RevisionMax: 3, SeriesMax: 1 },
+      invariants: ['WritesRestOnCurrentState', 'SeriesIsBounded', 'NoLostWakeUp'],
+    },
+    shows: [
+      ...['interrupt-run', 'confirm-further', 'own-request', 'await-revision', 'order-bookmark'],
+      ...['common-revision', 'repeat-after-list', 'unserved-is-state', 'wake-hidden', 'expire-snapshot'],
+    ],
+  },
+  {
     name: 'checkpoints',
     bounds: '4 entries, 2 snapshots, any number of power cuts',
     model: {
