@@ -1,14 +1,15 @@
 /** Bugs in the controllers' framework: a missing barrier, a missing precondition or a lost wake-up. */
 import type { Patch } from '../../harness/sim/search/patch.ts'
 
-/** `confirm` succeeds for these controllers although their caches of these resources have not caught up. */
+/** These controllers pass the barrier although their caches of these resources have not caught up. */
 function withoutBarrier(name: string, workload: string, controllers: RegExp, resources: RegExp): Patch {
-  const informer = '{ current: async () => {}, record: () => () => {}, stale: { resourceVersion() {} } }'
+  const informer =
+    "{ current: async () => {}, record: () => () => {}, state: () => cache.informer.state(), stale: { resourceVersion: () => 'Infinity' } }"
   const lagging = `(cache.lagging ??= { ...cache, informer: ${informer} })`
   return {
     name,
     workload,
-    file: 'controllers/framework/context.ts',
+    file: 'controllers/framework/caches.ts',
     find: 'setup.watch for them`, ) return cache',
     replace: `setup.watch for them\`); return ${controllers}.test(name) && ${resources}.test(resource.resource) ? ${lagging} : cache`,
   }
@@ -69,14 +70,60 @@ export const barrierBugs: readonly Patch[] = [
   },
   {
     name: 'a-deletion-ignores-the-judged-version',
-    file: 'controllers/framework/clients.ts',
-    find: 'preconditions: { uid, resourceVersion }',
-    replace: 'preconditions: { uid }',
+    file: 'controllers/framework/writes.ts',
+    find: 'isBusy ? { uid } : { uid, resourceVersion }',
+    replace: '{ uid }',
   },
   {
     name: 'a-deleted-object-wakes-no-reader',
     file: 'controllers/framework/reads.ts',
     find: 'this.#wake(object, undefined)',
     replace: '{}',
+  },
+  {
+    name: 'every-write-counts-as-reversible',
+    file: 'controllers/framework/run.ts',
+    find: 'hasExpired || this.unconfirmed.size > 0',
+    replace: 'false',
+  },
+]
+
+/** Bugs that let one broken or busy object delay other work, for the layer `isolation`. */
+export const isolationBugs: readonly Patch[] = [
+  {
+    name: 'a-change-that-a-snapshot-has-hidden-wakes-nobody',
+    file: 'controllers/framework/snapshot.ts',
+    find: 'if (reader) readers.wakeForUndone(reader, undone)',
+    replace: '',
+  },
+  {
+    name: 'an-object-that-keeps-changing-is-never-deleted',
+    file: 'controllers/framework/run.ts',
+    find: 'const lostRacesMax = 3',
+    replace: 'const lostRacesMax = Infinity',
+  },
+  {
+    name: 'hung-requests-occupy-every-worker',
+    file: 'controllers/framework/workers.ts',
+    find: 'const workersMax = 100',
+    replace: 'const workersMax = 5',
+  },
+  {
+    name: 'the-outage-of-a-kind-is-forgotten',
+    file: 'controllers/framework/all-kinds.ts',
+    find: 'Math.min(startMs, outage?.sinceMs ?? startMs)',
+    replace: 'startMs',
+  },
+  {
+    name: 'a-cache-keeps-the-first-version-of-its-kind',
+    file: 'controllers/framework/discovered-kinds.ts',
+    find: 'kind.isServed && pathOf(kind.resource) === pathOf(resource)',
+    replace: 'kind.isServed',
+  },
+  {
+    name: 'a-quota-is-corrected-only-in-a-quiet-namespace',
+    file: 'controllers/resource-quota/lost-charges.ts',
+    find: 'this.#arrivals.push(arrival)',
+    replace: 'this.#samples = []',
   },
 ]

@@ -1,5 +1,5 @@
 /** All planted bugs. `mutants/` generates many more, but no nightly run checks those. */
-import { barrierBugs } from './barrier-bugs.ts'
+import { barrierBugs, isolationBugs } from './barrier-bugs.ts'
 import { etcdBugs } from './etcd-bugs.ts'
 import { claimBugs, lifeBugs } from './life-bugs.ts'
 import { operationsBugs } from './operations-bugs.ts'
@@ -15,6 +15,7 @@ export const bugs: readonly Bug[] = [
     layers: layersOf(patch),
   })),
   ...barrierBugs.map((patch) => ({ ...patch, layers: ['controllers'] })),
+  ...isolationBugs.map((patch) => ({ ...patch, layers: ['isolation'] })),
   ...claimBugs.map((patch) => ({ ...patch, layers: ['commands'] })),
   ...lifeBugs.map((patch) => ({ ...patch, layers: ['life'] })),
 ]

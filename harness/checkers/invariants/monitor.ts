@@ -1,5 +1,5 @@
 /** Checks each change in the log against the API's rules and the invariants of the component that made it. */
-import { valueAt } from '../../../lib/api/meta/json.ts'
+import { fieldOf, isArray, valueAt } from '../../../lib/api/meta/json.ts'
 import { describeWrite, type Write } from '../../../lib/client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { accountOf } from '../../../controllers/accounts.ts'
@@ -53,7 +53,11 @@ export function hasPrecondition(write: Write): boolean {
 }
 
 export function preconditionOf({ body, options }: Write, field: 'uid' | 'resourceVersion'): unknown {
-  return valueAt(body, ['metadata', field]) ?? valueAt(options, ['preconditions', field])
+  // A JSON patch states its precondition as a test.
+  const test = isArray(body) ? body.find((each) => fieldOf(each, 'path') === `/metadata/${field}`) : undefined
+  return (
+    fieldOf(test, 'value') ?? valueAt(body, ['metadata', field]) ?? valueAt(options, ['preconditions', field])
+  )
 }
 
 /** Checks every later change in the log. Returns a function to call with each write before it is sent. */

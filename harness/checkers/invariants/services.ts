@@ -9,6 +9,7 @@ import { services } from '../../../lib/api/core/service.ts'
 import { endpointSlices } from '../../../lib/api/discovery/endpoint-slice.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../../lib/api/meta/ip-address.ts'
 import { matchesLabels, selectorFromLabels } from '../../../lib/api/meta/selector.ts'
+import { ipAddresses } from '../../../lib/api/networking/ip-address.ts'
 import { serviceCIDRs } from '../../../lib/api/networking/service-cidr.ts'
 import type { Endpoints, EndpointSlice, Pod, Service, ServiceCIDR } from '../../../lib/api/persisted.ts'
 import { type ApiObject, keyOf, splitKey } from '../../../lib/client/index.ts'
@@ -174,7 +175,7 @@ function isInRange({ spec }: ServiceCIDR, service: Service): boolean {
 }
 
 export const serviceCidrInvariant: Invariant = {
-  rule: 'A ServiceCIDR keeps its finalizer as long as one of its addresses is in use.',
+  rule: 'A ServiceCIDR keeps its finalizer as long as one of its addresses is in use, and each address of a Service has an IPAddress.',
   safety: [
     on(serviceCIDRs, (change, view) => {
       const range = change.before
@@ -192,5 +193,9 @@ export const serviceCidrInvariant: Invariant = {
         isLive(range) || objects.list(services).some((service) => isInRange(range, service)),
         'is terminating',
       ),
-    ),
+    ) ??
+    firstProblem(objects.list(services), ({ spec }) => {
+      const missing = spec.clusterIPs?.find((ip) => ip !== 'None' && !objects.get(ipAddresses, ip))
+      return missing && `has no IPAddress for ${missing}`
+    }),
 }

@@ -145,7 +145,10 @@ function identityProblem(view: View, { spec }: StatefulSet, pod: Pod): Problem {
   const { namespace, name } = pod.metadata
   const claims = (spec.volumeClaimTemplates ?? []).map(({ metadata }) => `${metadata.name}-${name}`)
   return (
-    unless(pod.spec.hostname === name && pod.spec.subdomain === spec.serviceName, 'has the wrong DNS name') ??
+    unless(
+      pod.spec.hostname === name && (pod.spec.subdomain ?? '') === spec.serviceName,
+      'has the wrong DNS name',
+    ) ??
     unless(deepEqual(claimNamesOf(pod), claims), 'has the wrong claims') ??
     unless(
       claims.every((claim) => view.states(persistentVolumeClaims, namespace, claim).some(isLive)),

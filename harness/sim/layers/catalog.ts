@@ -80,6 +80,13 @@ export const layers: readonly LayerEntry[] = [
     load: async () => (await import('./progress/layer.ts')).progressLayer,
   },
   {
+    name: 'isolation',
+    summary: 'the time and cost of unrelated work while one kind, object or namespace is broken or busy',
+    share: 0.5,
+    testSeeds: 16,
+    load: async () => (await import('./isolation/layer.ts')).isolationLayer,
+  },
+  {
     name: 'operations',
     summary: 'supervisors that repair, restore and upgrade a cluster on simulated machines',
     share: 3,

@@ -90,12 +90,23 @@ const exec = (command: string) => ({ exec: { command: [command] } })
 /** No restarts, so that a failing container ends its pod. Otherwise the cluster would never be at rest. */
 const once = { 'pod.restartPolicy': 'Never', 'pod.containers': [running('c', 'serve')] }
 
+/** The simulated nodes let this command fail at every second run in a container. */
+export const flakyCommand: readonly string[] = ['true', 'flaky']
+
 export const containerVariants: VariantTable = {
   create: [
     {
       'never-ready': { 'container.readinessProbe': exec('false') },
       'ready-late': {
         'container.readinessProbe': { ...exec('true'), periodSeconds: 1, successThreshold: 2 },
+      },
+      // Every second probe fails, so the pod stays ready. Otherwise the cluster would never be at rest.
+      flaky: {
+        'container.readinessProbe': {
+          exec: { command: flakyCommand },
+          periodSeconds: 1,
+          failureThreshold: 2,
+        },
       },
       'starts-late': {
         'container.startupProbe': { ...exec('true'), periodSeconds: 1, initialDelaySeconds: 2 },

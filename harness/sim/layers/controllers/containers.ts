@@ -9,6 +9,8 @@ import { podCidrOf } from '../../../../cluster/library/simulated/components.ts'
 import { createFakeNodeHost, type FakeNodeHost } from '../../../../kubelet/index.ts'
 import type { ContainerOwner, ContainerRecord } from '../../../../kubelet/runtime/oci-runtime.ts'
 import { unless } from '../../../checkers/invariants/invariant.ts'
+import { deepEqual } from '../../../../lib/api/meta/json.ts'
+import { flakyCommand } from '../../../workloads/variants/pods.ts'
 import { planeNames } from '../../scenarios/scenario.ts'
 import type { Problem, Simulation } from '../../run/simulation.ts'
 import type { ModelProxy } from './model-proxy.ts'
@@ -43,6 +45,7 @@ export class Containers {
         if (unprotected) simulation.violate('network policies', unprotected)
         return create(spec)
       }
+      makeProbesFlaky(host)
       host.runtime.subscribe((podUid) => this.#check(this.#checkStarts(name, host, podUid)))
     }
     objects.onChangeOf(pods, (change) => {
@@ -135,6 +138,18 @@ export class Containers {
       running &&
       `pod ${key} was ${after ? 'reported as finished' : 'removed'} while its container ${running.containerName} runs`
     )
+  }
+}
+
+function makeProbesFlaky({ runtime }: FakeNodeHost): void {
+  const exec = runtime.exec.bind(runtime)
+  const failsNext = new Set<string>()
+  runtime.exec = async (id, command, options) => {
+    const result = await exec(id, command, options)
+    if (!deepEqual(command, flakyCommand)) return result
+    if (failsNext.delete(id)) return { ...result, exitCode: 1 }
+    failsNext.add(id)
+    return result
   }
 }
 
