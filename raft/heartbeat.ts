@@ -13,7 +13,8 @@ export function broadcastHeartbeat(state: RaftState, leader: LeaderRole): void {
   const peers = [...leader.progress.values()]
   const hasOlderPeer = peers.some((peer) => peer.timing.isOlderRelease)
   const intervalMs = hasOlderPeer ? options.heartbeatMs : timing.heartbeatMs
-  // Idle only if all peers responded. A silent one may have failed, and a lost quorum must be noticed soon.
+  // The leader goes idle only if all peers answered the last heartbeat. A silent peer may have failed, and
+  // the loss of a quorum must be noticed quickly.
   const isIdle = mayIdle(state, leader) && peers.every((peer) => peer.lastContactMs > leader.heartbeatSentMs)
   const quietMs = isIdle ? Math.floor((options.idleHeartbeatMs ?? intervalMs) - intervalMs) : 0
   sometimes('raft: an idle leader announces a pause', quietMs > 0)

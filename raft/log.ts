@@ -124,9 +124,10 @@ export class RaftLog {
   }
 
   /**
-   * The commit index to apply up to and to tell peers. It excludes a membership change until its commit is on
-   * this disk. A removed member leaves when it hears of the commit, so a member that forgot the commit in a
-   * crash could wait for the removed member's vote for ever.
+   * The commit index up to which entries may be applied, and which peers are told. It stops before a
+   * membership change until the commit of that change is on this disk. A removed member stops when it learns
+   * of the commit. A remaining member that forgot the commit in a crash could wait forever for the removed
+   * member's vote.
    */
   get firmCommitIndex(): LogIndex {
     const change = this.#committedChangeAfter(this.#durableCommitIndex)

@@ -100,7 +100,7 @@ class Cluster {
     return this.settle()
   }
 
-  /** Crashes `n`, and with it every member that has left by then. Then restarts `n`. */
+  /** Crashes every removed member that no longer leads, and then crashes and restarts `n`. */
   restartWithoutRemoved(n: number): this {
     for (const [other, member] of this.raw.members) {
       const { role, confState } = member.core.status()

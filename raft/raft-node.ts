@@ -141,8 +141,9 @@ export interface RaftNode {
   /** Report each slice of a long read or rewrite here; see `driver/bulk-work.ts`. */
   readonly bulkWork: { add(bytes: number): void }
   /**
-   * `stalled`: a write of the log has been pending for longer than any healthy disk needs. `overtaken`: the
-   * cluster also goes on without this member, which applies nothing until that write ends.
+   * `stalled`: a WAL write has been pending for longer than any healthy disk needs. `overtaken`: the rest of
+   * the cluster is also making progress without this member, which applies nothing until that write
+   * completes.
    */
   readonly disk: DiskState
   /**

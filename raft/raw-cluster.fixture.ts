@@ -19,7 +19,7 @@ export class RawMember {
   readonly id: MemberId
   readonly disk: ModelDisk
   node: RawNode | undefined
-  /** What the oracle saw last of this run of the member. */
+  /** The member's state at the oracle's last check since it was started. */
   observed: MemberState | undefined
   heldMessages: { readonly after: number; readonly messages: readonly Message[] }[] = []
   durableSequence = 0

@@ -216,7 +216,10 @@ export class RawNode {
     return Math.max(role.deadlineMs, graceUntilMs)
   }
 
-  /** The next deadline, or an earlier time while a message is overdue, so that a local pause is noticed. */
+  /**
+   * When the driver should call `tick` next. That is the next deadline, or earlier while a message is
+   * overdue, so that a local pause can be detected.
+   */
   nextTickMs(): number {
     const { nowMs, timing, reads } = this.#state
     const overdueMs = reads.forwarded

@@ -115,7 +115,8 @@ export function stepHeartbeatResponse(
   progress.knownCommitIndex = toLogIndex(Math.max(progress.knownCommitIndex, message.commitIndex))
   const lacksCommit = message.commitIndex < Math.min(log.firmCommitIndex, progress.matchIndex)
   if (progress.state === 'probe' || progress.matchIndex < log.lastIndex || lacksCommit) progress.forceAppend()
-  // The target of a transfer ignores the request to campaign while it has a membership change to apply.
+  // Repeat the `timeout-now` message, because the target of a transfer ignores it while it has a membership
+  // change to apply.
   if (leader.transfer?.to !== message.from) return
   leader.transfer.isSent = false
   sendTimeoutNowIfReady(state, leader)
@@ -158,7 +159,8 @@ function releaseUncommitted(state: RaftState, leader: LeaderRole, before: LogInd
   const entries = log.slice(toLogIndex(before + 1), Number.MAX_SAFE_INTEGER)
   for (const entry of entries) {
     if (entry.index > log.commitIndex) break
-    // Entries of earlier terms were never counted, and neither was the empty entry.
+    // `uncommittedBytes` never included the entries of earlier terms or the empty entry, so do not subtract
+    // them.
     if (entry.term === state.term && entry.kind !== 'empty') leader.uncommittedBytes -= entry.data.length
   }
 }

@@ -179,7 +179,10 @@ export function longestElectionTimeoutMs({ timing }: RaftState): number {
   return timing.electionTimeoutMs * 1.5
 }
 
-/** The end of an idle leader's pause. Until then no heartbeat is expected, and so no response either. */
+/**
+ * The end of the pause that an idle leader has announced. Until then, followers expect no heartbeat and the
+ * leader expects no response.
+ */
 export function quietUntilMs({ role }: RaftState): number {
   if (role.kind === 'leader') return role.quietUntilMs
   return role.kind === 'follower' ? role.leaderContactMs : 0

@@ -1,5 +1,6 @@
 /**
- * Adapts Raft's timing to the machines and the network. It cannot affect safety, which needs no timing.
+ * Adapts Raft's timing to the machines and the network. It cannot affect safety, because Raft's safety does
+ * not depend on timing.
  *
  * Timeouts are stretched by a *slowdown* (`lib/platform/timeouts/slowdown.ts`), which is the largest of
  * three:
@@ -27,7 +28,10 @@ export interface TimingOptions {
   readonly electionTimeoutMs: number
 }
 
-/** Terms without a heartbeat before the backoff starts. A split vote costs two on a healthy network too. */
+/**
+ * The number of terms without a heartbeat after which the backoff starts. A split vote can use up two terms
+ * even on a healthy network.
+ */
 const termsBeforeBackoff = 2
 const backoffMax = 8
 

@@ -12,12 +12,15 @@ interface Member {
   }
 }
 
-/** Clients leave only an `overtaken` member. If all share a stalled disk, none overtakes the leader. */
+/**
+ * Returns the disk's state. Clients leave a member only if it is `overtaken`. If all members share a stalled
+ * disk, no member overtakes the leader, so the leader keeps its clients.
+ */
 export function diskStateOf({ role, log }: Member, nowMs: number, slowdown: number): DiskState {
   const isOlder = (sinceMs: number | undefined, deadlineMs: number): boolean =>
     sinceMs !== undefined && nowMs - sinceMs > stretchMs(deadlineMs, slowdown)
   if (isOlder(log.overtakenSinceMs, deadlinesMs.ping)) return 'overtaken'
   if (!isOlder(log.oldestPendingSinceMs, deadlinesMs.stall)) return 'working'
-  // Assume that a stalled follower is overtaken, as it may never learn what the others have committed.
+  // Treat a stalled follower as overtaken, because it may never learn what the other members have committed.
   return role.kind === 'leader' ? 'stalled' : 'overtaken'
 }

@@ -224,7 +224,10 @@ export class Driver implements RaftNode {
     this.#run(() => this.#core.tick(this.#nowMs()))
   }
 
-  /** Stops for good after a fork. To its peers, a halted member looks like one that is down. */
+  /**
+   * Halts the member permanently because its history has forked. To its peers, a halted member looks like one
+   * that is down.
+   */
   #halt(fork: Fork): void {
     this.#parts.identity.setFork(fork)
     this.#core.halt()

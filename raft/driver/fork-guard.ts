@@ -41,13 +41,19 @@ export class ForkGuard {
   /** The peers whose latest announcement proved a fork. */
   readonly forkedPeers = new Set<MemberId>()
   readonly #options: ForkGuardOptions
-  /** The state machine's applied index before the restart. The commit index in the WAL may lag behind it. */
+  /**
+   * The state machine's applied index before the restart. It proves a commit that the commit index in the WAL
+   * may not show yet.
+   */
   readonly #committedBeforeRestart: number
   /** The term in which each peer was last sent this leader's history. */
   readonly #announced = new Map<MemberId, Term>()
-  /** The latest term in which each peer may be followed. */
+  /**
+   * For each peer, the latest term in which its history was accepted, so that this member may follow it as
+   * leader.
+   */
   readonly #verified = new Map<MemberId, Term>()
-  /** The term in which a peer claimed entries that this leader does not have. */
+  /** For each peer, the term in which it claimed to have entries that this leader lacks. */
   readonly #distrusted = new Map<MemberId, Term>()
   readonly #logged = new Map<MemberId, string>()
 
@@ -92,7 +98,8 @@ export class ForkGuard {
       case 'history':
         return this.#admitsHistory(message)
       case 'history-request':
-        // Announce with the next heartbeat and not at once, which limits the rate if the peer keeps asking.
+        // Announce the history with the next heartbeat instead of at once, which limits the rate if the peer
+        // keeps asking.
         this.lost(from)
         return true
       case 'append':
@@ -127,7 +134,8 @@ export class ForkGuard {
     this.forkedPeers.delete(from)
     if (!isLeader) return true
     const missing = firstDifference(own.lineage, lineage, own.commitIndex)
-    // The leader of an earlier term is admitted: the core takes nothing from it, and tells it to step down.
+    // Let the messages of a leader from an earlier term through. The core accepts no entries from that
+    // leader, and tells it to step down.
     if (missing !== undefined && term >= this.#options.core.status().term)
       return this.#ignore(from, `it leads without the committed entry ${missing}`)
     if (term > (this.#verified.get(from) ?? 0)) this.#verified.set(from, term)
@@ -147,8 +155,9 @@ export class ForkGuard {
   }
 
   /**
-   * Rejects a peer that claims an `index` beyond this leader's log, for the rest of the term. The peer is a
-   * forked member of an older release, or this leader was reverted with its memory and must lose its quorum.
+   * Ignores a peer for the rest of the term if it claims an `index` beyond this leader's log. Either the peer
+   * runs an older release and has a forked history, or this leader was reverted to an earlier state,
+   * including its memory. In the second case, the leader must lose its quorum.
    */
   #admitsClaim({ from, term }: Message, index: LogIndex): boolean {
     const own = this.#options.core.status()
@@ -162,7 +171,8 @@ export class ForkGuard {
     const { core, isRemoved, onFork } = this.#options
     const { leaderId, log } = core.status()
     if (core.hasRecentLeader && leaderId !== fork.leaderId) return
-    // `--force-new-cluster` forks on purpose, and its removal of the others may not be applied yet.
+    // Do not halt for a leader that was removed, or whose removal may be unapplied. `--force-new-cluster`
+    // forks the history on purpose, and removes the other members.
     if (isRemoved(fork.leaderId) || log.hasUnappliedConfChange()) return
     onFork(fork)
   }
@@ -190,7 +200,8 @@ export class ForkGuard {
     const { log } = core.status()
     const applied = stateMachine.applied()
     let lineage = stateMachine.lineage()
-    // At the end of a snapshot install, the state machine is replaced before the log.
+    // Use only the state machine's lineage if the log does not contain the applied entry. That happens at the
+    // end of a snapshot install, which replaces the state machine before the log.
     if (!log.matches(applied)) return { lineage, commitIndex: applied.index }
     for (let index = applied.index + 1; index <= log.lastIndex; index += 1) {
       if (log.termAt(toLogIndex(index)) !== lineage.at(-1)?.term)

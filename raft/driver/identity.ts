@@ -94,8 +94,8 @@ export class Identity {
   }
 
   /**
-   * Returns the voters that the log starts from. `given` counts only while the member has not taken part in a
-   * term: after that, other voters could form a second quorum.
+   * Returns the initial voters of the log. `given` replaces the stored ones only while the member has not
+   * taken part in any term, because different voters could then form a second quorum.
    */
   settleVoters(given: readonly MemberId[], { hasTerm }: { readonly hasTerm: boolean }): readonly MemberId[] {
     if (!hasTerm && String(given) !== String(this.#file.initialVoters))

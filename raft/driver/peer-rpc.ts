@@ -97,8 +97,8 @@ export class PeerRpc {
   }
 
   /**
-   * The response is sent before the entry, so the follower learns the index before it applies the entry. A
-   * retried response may arrive after it.
+   * Appends a forwarded command. The response is sent before the entry, so the follower learns the index
+   * before it applies the entry. Only a retried response may arrive after the entry.
    */
   #handleForward({ from: to, requestId, data }: Forward): void {
     const { self, term, propose, onAppendedFor } = this.#options

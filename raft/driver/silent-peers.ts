@@ -25,7 +25,10 @@ export class SilentPeers {
     this.#options = options
   }
 
-  /** A new leader reports the former one at once, because it has already waited a timeout for it. */
+  /**
+   * A new leader reports the former leader as silent at once, because it has already waited an election
+   * timeout for that leader.
+   */
   leadershipChanged({ role, leaderId, reason }: LeadershipChange, nowMs: number): void {
     if (role === 'leader' && this.#formerLeader) this.#report(this.#formerLeader, nowMs)
     if (role === 'leader' || reason === 'transfer') this.#formerLeader = undefined

@@ -7,7 +7,10 @@ export class TickTimer {
   readonly #onTick: () => void
   #pending: { readonly timer: Timer; readonly dueMs: number } | undefined
 
-  /** A pending timer that is less than `slackMs` too early is kept, which costs less than a new one. */
+  /**
+   * A pending timer is kept if it would fire less than `slackMs` too early, because keeping it costs less
+   * than setting a new one.
+   */
   constructor(clock: Clock, slackMs: number, onTick: () => void) {
     this.#clock = clock
     this.#slackMs = slackMs

@@ -1,4 +1,4 @@
-/** What real members record, and what the player makes of it. */
+/** Tests the turns that complete members record, and the failovers that the player derives from them. */
 import t from 'tap'
 import { arrowsOf } from '../../lib/trace/arrows.ts'
 import { beliefsAt } from '../../lib/trace/beliefs.ts'

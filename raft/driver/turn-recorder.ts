@@ -28,7 +28,9 @@ export class TurnRecorder {
         read?: RaftTurn['read']
       }
     | undefined
-  /** `electing` lasts until the first commit of a term, and `resuming` until its leader's next one. */
+  /**
+   * `electing` lasts until a term's first commit, and `resuming` until the next commit of that term's leader.
+   */
   #phase: 'electing' | 'resuming' | 'steady' = 'electing'
   #last: MemberState | undefined
   #confState: ConfState | undefined
@@ -110,7 +112,10 @@ export class TurnRecorder {
     )
   }
 
-  /** Starts recording a turn. Its time is taken first, so that no message seems to arrive before it. */
+  /**
+   * Starts recording a turn. The turn's time is taken before it handles or sends anything, so that no message
+   * appears to arrive before it was sent.
+   */
   #begin() {
     this.#turn ??= { atMs: this.#recorder.nowMs(), received: [], sent: [], reasons: [] }
     return this.#turn

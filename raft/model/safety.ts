@@ -108,8 +108,8 @@ export class RaftSafety {
   }
 
   /**
-   * Whether a member's disk matches the log of the leader of `term` up to `index`, or has moved on to a later
-   * term.
+   * Whether a member's disk matches the log of the leader of `term` up to `index`. Also true if the member
+   * has moved on to a later term.
    */
   #holds(id: MemberId, { term, index }: { readonly term: number; readonly index: number }): boolean {
     const disk = this.#diskOf(id)
@@ -233,7 +233,10 @@ export class RaftSafety {
     this.#leaders.set(term, { name, inherited: [...disk.log], commitIndex: 0 })
   }
 
-  /** The event that commits may also apply a membership change, and end the leadership. */
+  /**
+   * Checks an advance of the commit index. It uses the state before the event, because the event that commits
+   * may also apply a membership change and end the leadership.
+   */
   #checkCommit({ name, before, after }: Step): void {
     const { commitIndex } = after
     const { term, confState } = before?.role === 'leader' ? before : after

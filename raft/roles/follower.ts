@@ -47,7 +47,7 @@ export function tickFollower(state: RaftState, role: FollowerRole): void {
   if (role.leaderId) retryForwarded(state, role.leaderId)
   if (state.nowMs < role.deadlineMs || state.nowMs < state.graceUntilMs) return
   if (hasRecentLeader(state)) {
-    // The timeout has been stretched since the deadline was drawn, so draw it again.
+    // The election timeout has been stretched since the deadline was chosen, so choose a new deadline.
     role.deadlineMs = role.leaderContactMs + drawElectionTimeout(state)
   } else if (mayCampaign(state)) {
     campaign(state, { isPre: true, isTransfer: false, reason: 'election-timeout' })
@@ -56,7 +56,10 @@ export function tickFollower(state: RaftState, role: FollowerRole): void {
   }
 }
 
-/** Restarts the election timeout. Only a heartbeat can end a pause that an earlier one announced. */
+/**
+ * Restarts the election timeout. By default `leaderContactMs` never moves back, so only a heartbeat can end a
+ * pause that an earlier heartbeat announced.
+ */
 function recordLeaderContact(
   state: RaftState,
   role: FollowerRole,

@@ -109,8 +109,8 @@ export function checkConfChange(
 ): ChangeRefusal | undefined {
   const notYet = (reason: string) => ({ reason, isFinal: false })
   if (!hasCommittedInTerm(state)) return notYet('the leader has not committed an entry of its own term yet')
-  // A removed leader proposes no change. If only it knew of that change's commit, the last voter could be
-  // left waiting for the vote of a removed member.
+  // A removed leader proposes no further change. If it were the only member to know that the change is
+  // committed, the last voter could wait forever for the vote of a removed member.
   if (!joint.isVoter(state.confState, state.id)) return notYet('the leader has been removed')
   if (leader.pendingConfIndex > state.log.appliedIndex)
     return notYet('another membership change is not applied yet')

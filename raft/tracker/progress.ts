@@ -162,8 +162,8 @@ export class Progress {
   }
 
   /**
-   * Probes from `hintIndex`, as if the peer had acknowledged nothing. That is always safe: it takes back no
-   * commit, and can only delay one.
+   * Forgets the match index and probes from `hintIndex`, as if the peer had acknowledged nothing. This is
+   * always safe, because it cannot undo a commit and can only delay one.
    */
   forgetMatch(hintIndex: LogIndex): void {
     this.#reset('probe')

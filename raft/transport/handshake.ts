@@ -34,7 +34,10 @@ export interface Hello {
 export interface Refusal {
   readonly reason: string
   readonly isRemoved: boolean
-  /** The member has another data directory than at first. Releases before 0.7.0 do not send this. */
+  /**
+   * The refused member's store UUID differs from the one recorded at first contact, so its data directory was
+   * replaced. Releases before 0.7.0 do not send this.
+   */
   readonly hasOtherStore?: boolean
 }
 

@@ -30,8 +30,8 @@ const redial = { baseMs: 10, maxMs: 100 }
 const roundTripEveryMs = 1_000
 
 /**
- * What the peer sends after a frame: a response to a `request`, a later message such as the next heartbeat
- * after a `response`, and possibly nothing after a `final` frame.
+ * What the sender of a frame can expect from the peer. A `request` gets a prompt response. A `response` is
+ * followed by some later message, such as the next heartbeat. A `final` frame may be followed by nothing.
  */
 export type FrameKind = 'request' | 'response' | 'final'
 
@@ -72,7 +72,10 @@ export class PeerLink {
   #connection: FrameConnection | undefined
   /** When the oldest unanswered frame was sent; undefined if there is none. */
   #unansweredSinceMs: number | undefined
-  /** When the oldest unanswered `request` was sent. Other frames get no prompt reply to time. */
+  /**
+   * When the oldest unanswered `request` was sent. Only requests get a prompt response, so only they can
+   * measure the round trip.
+   */
   #requestedMs: number | undefined
   #roundTripReportedMs = 0
   /** Selects the address to dial. Advances after each failure. */
@@ -117,8 +120,8 @@ export class PeerLink {
   }
 
   /**
-   * Adds the address in the peer's hello as a last fallback. A member that missed the leader's change of
-   * address must respond to that leader before it can get the entry with the change.
+   * Adds the address from the peer's hello as the last fallback. A member that has missed the leader's change
+   * of address must be able to respond to that leader before it can receive the entry with the change.
    */
   recordAnnouncement(address: Address): void {
     this.#announced = address

@@ -110,8 +110,8 @@ export class Transport {
       known.link.moveTo(peer)
       return
     }
-    // A peer is gone only once its incoming connection has closed too. An unread frame from it would make
-    // this member follow the dead peer again.
+    // Report a peer as gone only once its incoming connection has closed too. Otherwise an unread frame on
+    // that connection would make this member follow the dead peer again.
     const onRefused = (id: MemberId): void => {
       const incoming = this.#incoming.get(id)
       if (!incoming || !this.#connections.has(incoming)) this.#options.onGone(id)

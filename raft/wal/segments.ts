@@ -83,7 +83,8 @@ export class SegmentAllocator {
     if (this.#next || this.#isClosed) return
     this.#guard(() => {
       const { disk, random, owner } = this.#options
-      // The header stores whole units, and recovery detects a truncation only below the stored size.
+      // Round the size up to whole units. The header stores the size in units, and recovery detects a
+      // truncation only below the stored size.
       const units = sizeBytesMin / sizeUnitBytes
       const neededBytes = units > 1 ? Math.ceil(units) * sizeUnitBytes : sizeBytesMin
       const sizeBytes = Math.max(this.#options.sizeBytes, neededBytes)

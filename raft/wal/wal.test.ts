@@ -111,7 +111,7 @@ void t.test(
   },
 )
 
-/** Whether the frame that ends at `end`, excluding its padding, is entirely before `cut`. */
+/** Whether the frame that ends at `end` lies entirely before `cut`, not counting its padding. */
 function isWhole(bytes: Uint8Array, end: number, cut: number): boolean {
   for (let at = cut; at < end; at += 1) if (bytes[at] !== 0) return false
   return true
