@@ -18,8 +18,8 @@ const fencePeriodMs = 2_000
 
 export interface ClusterView {
   /**
-   * Must precede a core's `run` in each term as leader. Fences abandoned allocations until `signal` aborts.
-   * @throws the signal's reason
+   * Call this in each term as leader, before a core's `run`. Until `signal` aborts, it keeps cancelling
+   * device allocations that stopped half-way (see `ClaimWriter`). @throws the signal's reason
    */
   takeOver(signal: AbortSignal): Promise<void>
   /**

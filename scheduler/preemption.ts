@@ -78,7 +78,8 @@ export function pickCandidate(candidates: readonly Candidate[]): Candidate | und
   const criteria: readonly ((candidate: Candidate) => number)[] = [
     ({ budgetViolations }) => budgetViolations,
     ({ victims }) => victims[0]?.priority ?? 0,
-    // The offset stops many negative priorities from summing to less than a few.
+    // The offset makes every priority positive. Otherwise many victims with negative priorities would have a
+    // lower sum than a few.
     ({ victims }) => victims.reduce((sum, { priority }) => sum + priority + offset, 0),
     ({ victims }) => victims.length,
     (candidate) => -earliestStartOfHighest(candidate),

@@ -32,7 +32,7 @@ export interface SchedulerConfig {
 
 export interface Scheduler extends Component {
   isLeading(): boolean
-  /** Why it cannot schedule although it runs, if it cannot. */
+  /** Why the scheduler cannot schedule although it is running, or undefined if it can. */
   stall(): string | undefined
 }
 

@@ -48,7 +48,7 @@ function labelsOf({ labels }: PodInfo): readonly string[] {
   return [anyLabel, ...Object.entries(labels).map(([key, value]) => `${key}=${value}`)]
 }
 
-/** Returns label lists such that any matching pod has one label from each. */
+/** Returns lists of labels. A pod that matches the selector has at least one label from every list. */
 function demandsOf({ requirements }: Selector): (readonly string[])[] {
   const demands = requirements
     .filter(demandsValue)

@@ -56,7 +56,8 @@ function nodesWith(choices: readonly Choice[], nodeName: string): NodeSelector |
   const isLocal = choices.some(
     ({ offer }) => offer.placement.nodeName !== undefined || offer.spec.bindsToNode,
   )
-  // Selectors with several terms have no simple intersection, so name only this node, which matches all.
+  // Selectors with several terms have no simple intersection. Restrict the allocation to this node instead,
+  // which matches all of the selectors.
   if (isLocal || selectors.some(({ nodeSelectorTerms }) => nodeSelectorTerms.length > 1))
     return {
       nodeSelectorTerms: [{ matchFields: [{ key: 'metadata.name', operator: 'In', values: [nodeName] }] }],

@@ -50,7 +50,10 @@ interface Candidate {
   readonly offer: Offer
   /** Undefined unless the device allows several allocations. */
   readonly share: Readonly<Record<string, string | number>> | undefined
-  /** Set if a selector failed on the device. That is an error only if the search gets as far as this one. */
+  /**
+   * Set if a selector could not be evaluated on the device. The failure is an error only if the search
+   * reaches this device.
+   */
   readonly failure?: Error
 }
 
@@ -120,7 +123,10 @@ class Search {
     })
   }
 
-  /** Says why the search failed: by the first request that fails even on its own, if there is one. */
+  /**
+   * Explains why the search failed. If a request cannot be satisfied even on its own, the message is about
+   * the first such request.
+   */
   explain(): string {
     for (const alternatives of this.#requests) {
       const shortages = alternatives.map((alternative) => this.#shortageOf(alternative)).filter(isDefined)
@@ -131,8 +137,9 @@ class Search {
   }
 
   /**
-   * Whether the requests from `index` on need more distinct devices than they have. The search would find
-   * that out only after trying every order. Most searches never go back, and are checked only once.
+   * Whether the requests from `index` on need more distinct devices than are available to them. The search
+   * itself would find that out only after trying every order. Until the search first backtracks, which most
+   * never do, the check runs only once, at the start.
    */
   #isHopeless(index: number): boolean {
     if (index > 0 && !this.#hasBacktracked) return false
@@ -149,7 +156,10 @@ class Search {
     return !canAssignDistinct(needs)
   }
 
-  /** Tries the combinations of `count` candidates, in order, until `rest` succeeds with one. */
+  /**
+   * Tries each combination of `count` candidates in order, until `rest` can satisfy the remaining requests
+   * with one of them.
+   */
   #choose(
     alternative: Alternative,
     candidates: readonly Candidate[],
@@ -178,7 +188,10 @@ class Search {
     return alternative.request.adminAccess ? [] : this.#ledger.chargesFor(offer, share)
   }
 
-  /** Whether the choice goes with the claim's earlier ones. */
+  /**
+   * Whether the choice satisfies the claim's constraints, given the devices that were already chosen for the
+   * claim.
+   */
   #isConsistent(choice: Choice): boolean {
     const { claim } = choice.alternative
     const earlier = this.choices.filter(({ alternative }) => alternative.claim === claim)
@@ -192,7 +205,10 @@ class Search {
     })
   }
 
-  /** `All` needs every device that the selectors match, and at least one. */
+  /**
+   * The number of devices that an alternative needs. The mode `All` needs every device that the selectors
+   * match, and at least one.
+   */
   #countOf(alternative: Alternative): number {
     const { allocationMode, count = 1 } = alternative.request
     return allocationMode === 'All' ? Math.max(this.#matchesOf(alternative).length, 1) : count

@@ -64,8 +64,9 @@ export class ClaimWriter {
   }
 
   /**
-   * Removes the finalizer from allocations that stopped half-way and that no binding uses, so that the view
-   * frees their devices. The view does not assume the result, since a pod may take the claim meanwhile.
+   * Removes the finalizer from each claim whose allocation stopped half-way and that no binding uses, so that
+   * the view frees its devices. The view waits for the informer to show the result, because a pod may take
+   * the claim in the meantime.
    */
   async fenceAbandoned(signal: AbortSignal): Promise<void> {
     const abandoned = this.#view.informers.claims
@@ -104,7 +105,10 @@ export class ClaimWriter {
     )
   }
 
-  /** Removes the finalizer from exactly this version of the claim, so it needs no current cache. */
+  /**
+   * Removes the finalizer. The write is conditional on this version of the claim, so it is safe even if the
+   * cache is stale.
+   */
   #withoutFinalizer(claim: ResourceClaim, signal: AbortSignal): Promise<ResourceClaim> {
     const finalizers = claim.metadata.finalizers?.filter((name) => name !== claimFinalizer)
     const next = { ...claim, metadata: { ...claim.metadata, finalizers } }

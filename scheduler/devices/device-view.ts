@@ -34,7 +34,7 @@ interface Assumed {
   claim: ResourceClaim
   /** The uids of the pods that are being bound with the claim. This entry is kept while there are any. */
   readonly holders: Set<string>
-  /** False until a request may have stored this version. */
+  /** Whether this version has been sent to the apiserver, and so may be stored. */
   isSent: boolean
 }
 
@@ -105,7 +105,7 @@ export class DeviceView {
     return (this.#assumed.get(keyOf(claim))?.holders.size ?? 0) > 0
   }
 
-  /** Forgets the holds of an earlier term as leader, and what else it assumed. */
+  /** Forgets all holds and assumed claims of an earlier term as leader. */
   reset(): void {
     this.#assumed.clear()
   }

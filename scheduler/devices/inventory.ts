@@ -54,7 +54,10 @@ export class Inventory {
     return this.#byId.get(deviceIdOf(name))
   }
 
-  /** The node's own devices first, and those that need no waiting before those that do. */
+  /**
+   * Returns the devices that the node can use. Its own devices come first, and devices without binding
+   * conditions come before those that have some.
+   */
   offersFor(node: Node): readonly Offer[] {
     const remote = (this.#byNode.get(undefined) ?? []).filter(({ placement }) => reaches(placement, node))
     const waits = ({ spec }: Offer): number => Number(spec.bindingConditions !== undefined)

@@ -19,7 +19,10 @@ export interface Charge {
   readonly limit: bigint
 }
 
-/** More than any number of shares, so that a whole device excludes them and they exclude it. */
+/**
+ * The amount that an exclusive allocation consumes. It exceeds any number of shares, so an exclusive
+ * allocation and a share can never coexist.
+ */
 const wholeDevice = 1n << 62n
 
 export class Ledger {
@@ -42,7 +45,10 @@ export class Ledger {
     )
   }
 
-  /** The cost of the whole device, or of a share of it. Only its first user pays for the counters. */
+  /**
+   * What an allocation of the whole device, or of a share of it, consumes. Only the device's first allocation
+   * is charged for its counters.
+   */
   chargesFor({ id, driver, pool, spec, counterSets }: Offer, share: Amounts | undefined): readonly Charge[] {
     const counters = (this.#usedOf(id) > 0n ? [] : (spec.consumesCounters ?? [])).flatMap(
       ({ counterSet, counters: wanted }) =>

@@ -12,14 +12,18 @@ export class CycleState {
   readonly #decision: AbortController | undefined
   readonly #slots = new Set<{ copy(from: CycleState, to: CycleState): void }>()
 
-  /** `decision` is given to a cycle whose caches have just caught up. */
+  /**
+   * `decision` is passed only to a cycle that runs immediately after the caches were brought up to date.
+   * `confirm` returns it.
+   */
   constructor(decision?: AbortController) {
     this.#decision = decision
   }
 
   /**
-   * Must succeed before a plugin does anything irreversible, and the requests for that carry the result's
-   * signal. If it returns undefined, the scheduler updates its caches and runs the cycle again.
+   * A plugin must call this before an irreversible action, and send the action's requests with the returned
+   * signal. If it returns undefined, the plugin must not act: the scheduler brings its caches up to date and
+   * runs the cycle again.
    */
   confirm(): AbortController | undefined {
     this.wantsConfirmation = this.#decision === undefined

@@ -23,7 +23,10 @@ const disruptionReason = 'PreemptionByScheduler'
 /** The pause after a victim could not be deleted, because activating a pod skips its backoff. */
 const retryMs = 1000
 
-/** A preemptor's victims. It is gated until the informer shows each of them as terminating or deleted. */
+/**
+ * A preempting pod and its victims. The pod is gated until the informer shows each victim as terminating or
+ * deleted.
+ */
 interface Preemption {
   readonly pod: PodInfo
   readonly victims: readonly PodInfo[]
@@ -35,7 +38,8 @@ export function defaultPreemption(handle: Handle): Plugin {
   const isUnseen = (victim: PodInfo): boolean => {
     const now = handle.podNow(victim)
     if (now === undefined || !handle.isOnNode(victim)) return false
-    // If a victim was terminating anyway, wait for its condition, or it would be chosen again at once.
+    // If a victim was already terminating, wait until the informer shows its DisruptionTarget condition.
+    // Otherwise the victim would be chosen again at once.
     const isUnchanged = now.metadata.resourceVersion === victim.pod.metadata.resourceVersion
     return now.metadata.deletionTimestamp === undefined || (isUnchanged && !isPreempted(victim))
   }

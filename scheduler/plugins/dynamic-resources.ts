@@ -54,7 +54,8 @@ const hints: readonly QueueingHint[] = [
   { resource: 'resourceSlice', actions: ['add', 'update', 'delete'] },
   { resource: 'deviceClass', actions: ['add', 'update'] },
   { resource: 'ownPod', actions: ['updateClaims'] },
-  // A failed binding frees its devices without a write to any claim, so watch for the pod's removal.
+  // A failed binding frees its devices without writing any claim, so also requeue when an assigned pod with
+  // claims is removed.
   {
     resource: 'assignedPod',
     actions: ['delete'],

@@ -26,7 +26,8 @@ export function nodeResourcesBalancedAllocation({ args }: Handle): Plugin {
 }
 
 function standardDeviation(values: readonly number[]): number {
-  // The general formula rounds differently, which would move some scores by one from kube-scheduler's.
+  // Handle two values separately, as kube-scheduler does. The general formula rounds differently, and some
+  // scores would differ by one.
   if (values.length <= 2) return Math.abs((values[0] ?? 0) - (values.at(-1) ?? 0)) / 2
   const mean = values.reduce((sum, value) => sum + value) / values.length
   return Math.sqrt(values.reduce((sum, value) => sum + (value - mean) ** 2, 0) / values.length)

@@ -133,11 +133,13 @@ export class SchedulingQueue {
     const changes = ownPodChanges(previous.pod, next.pod)
     const nominated = next.pod.status.nominatedNodeName ?? ''
     if (nominated !== (previous.pod.status.nominatedNodeName ?? '')) {
-      // Retry if the write is outdated: a later attempt chose differently before it could see the write.
+      // The stored nomination differs from this scheduler's, because a later attempt chose differently before
+      // it could see the write. Retry the pod, so that the nomination is corrected.
       if (nominated !== (this.nominator.nodeOf(next.uid) ?? '')) this.retry(next.uid)
       this.nominator.nominate(next, nominated)
     }
-    // The same holds for an error, since a pod whose last attempt ended in one is not in `unschedulable`.
+    // If the pod is in `unschedulable`, a newly stored error is outdated too, because an attempt that ends in
+    // an error never leaves the pod there.
     if (reportsError(next) && !reportsError(previous)) this.retry(next.uid)
     if (this.#inFlight.has(next.uid)) {
       for (const change of changes) this.#inFlight.record(change, next.uid)
