@@ -41,7 +41,10 @@ export interface Dns extends Component {
 export type DnsPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'files' | 'log' | 'metrics'>
 
 const pollMs = 20
-/** The pause after a save is this many times as long as the save took, to limit its share of the CPU. */
+/**
+ * After a save, the next one waits this many times as long as the save took. That limits the CPU share of
+ * saving.
+ */
 const writeShare = 50
 const writeIntervalMinMs = 500
 

@@ -54,7 +54,7 @@ export function watchNames(informers: Informers, includesNodes: boolean): Watche
     else table.nodes.delete(metadata.name)
     version += 1
   }
-  // Services are served without waiting for the Nodes.
+  // The records of Services are served without waiting for the Nodes informer to sync.
   if (includesNodes)
     informers.for(nodes).onChange({
       add: putNode,

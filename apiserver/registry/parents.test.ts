@@ -58,7 +58,7 @@ async function started() {
   await must(world.call('POST', definitions, definitionOf()))
   await world.world.run(500)
   await must(world.call('POST', widgets, widget('plain', { size: 1 })))
-  /** Returns the reply to a request during whose admission `change` has run. */
+  /** Sends a request, runs `change` while the request waits in admission, and returns the reply. */
   const during = async <R>(send: () => Promise<R>, change: () => Promise<unknown>): Promise<R> => {
     const reply = send()
     await world.world.run(100)

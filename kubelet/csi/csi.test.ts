@@ -60,7 +60,7 @@ async function nodeWithDriver(
   t: { teardown(end: () => Promise<void>): void },
   options: Partial<TestDriverOptions> = {},
 ) {
-  // Not the test's own directory: a socket's path has at most 107 bytes.
+  // Use /tmp instead of the test's own directory, because a socket's path can have at most 107 bytes.
   const rootDir = mkdtempSync('/tmp/csi-')
   const api = new TestApi(platform.clock)
   const { client } = api

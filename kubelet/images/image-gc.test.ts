@@ -30,7 +30,10 @@ const images = [
   imageOf('loaded', 90, { digests: [] }),
 ]
 
-/** Returns a function that runs one round, on a disk of 100 bytes, and returns what it has removed. */
+/**
+ * Returns a function that runs one round of garbage collection on a disk of 100 bytes, and returns the images
+ * that it removed.
+ */
 function collector(
   evictionHard?: string,
 ): (usedBytes: number, running?: string) => Promise<readonly string[]> {

@@ -286,7 +286,7 @@ t.test('no unpacked layer is deleted on the event loop', async (t) => {
     t.not(files.stat(path)?.type, 'directory', path)
     files.removeTree(path)
   }
-  // Beyond the kernel's highest process id.
+  // The owner's pid is above the kernel's maximum, so that process cannot exist.
   files.makeDirectory(`${config.directory}/tmp/9999999-1/half/unpacked`)
   const store = openImageStore({ ...platform, files: { ...files, removeTree } }, config)
   await store.remove(image?.id ?? '')

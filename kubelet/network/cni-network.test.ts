@@ -7,7 +7,10 @@ const id = 'a'.repeat(40)
 const reservation = `${id}\r\neth0`
 const path = '/node/ipam/skedia/10.244.1.14'
 
-/** Whether a reservation with this content survives the start of a kubelet that has its sandbox's record. */
+/**
+ * Whether an IP reservation file with this content survives the start of a kubelet that has the sandbox's
+ * record.
+ */
 async function isKept(content: string, { isRunning }: { readonly isRunning: boolean }): Promise<boolean> {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'n1', machine: world.machine('n1') })

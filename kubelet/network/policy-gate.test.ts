@@ -108,7 +108,8 @@ void t.test('a kubelet that may not read policies waits until those of the proxy
 })
 
 void t.test('a container that restarts and a new static pod need no API', async (t) => {
-  // The kubelet loads its parser on demand, which virtual time does not wait for.
+  // Load the manifest parser now. The kubelet imports it on demand, and virtual time does not wait for an
+  // import.
   await import('../static/manifest.ts')
   const node = new SimulatedNode()
   await node.start({ networkPolicyAddress: address, podManifestPath: '/static.json' })

@@ -215,7 +215,7 @@ t.test('only the last two attempts are kept, and the oldest is removed first', a
 
 const policies = fc.constantFrom('Always', 'OnFailure', 'Never')
 const fails = fc.constantFrom(false, false, false, true)
-// Deletions and reboots are rare, or most runs would end before anything has run.
+// Keep deletions and reboots rare. Otherwise most runs would end before any container has run.
 const events = fc.array(
   fc.oneof(
     { weight: 24, arbitrary: fc.record({ kind: fc.constant('finish' as const), pick: fc.nat(), fails }) },

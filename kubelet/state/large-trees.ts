@@ -6,8 +6,8 @@ import { treePath } from '../../lib/platform/host/tree-path.ts'
 
 const removeTimeoutMs = 3_600_000
 /**
- * The size up to which a file or directory is deleted synchronously. Freeing a larger file, or listing a
- * larger directory, takes many milliseconds.
+ * A larger file is deleted by a child process, because freeing it takes many milliseconds. A larger directory
+ * is not even listed here, for the same reason.
  */
 const smallBytesMax = 1024 * 1024
 

@@ -1,4 +1,7 @@
-/** Detects a lack of file descriptors. Open connections keep working, so only the process itself can tell. */
+/**
+ * Detects that the process has run out of file descriptors. Its open connections keep working, so the problem
+ * is not visible from outside the process.
+ */
 import { codeOf } from '../platform/assert.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { Problem } from './problem.ts'

@@ -2,7 +2,10 @@
 import { quoted } from '../platform/encoding/shell-words.ts'
 import type { Fix } from './cli-error.ts'
 
-/** The kernel reports a lack of space and a lack of inodes with the same code. */
+/**
+ * Suggests checks of both space and inodes, because the kernel reports a lack of either with the same error
+ * code.
+ */
 export function fullDiskFixes(path?: string): readonly Fix[] {
   const operand = path === undefined ? '' : ` ${quoted(path)}`
   return [

@@ -15,17 +15,24 @@ export interface ComponentPlatform extends Platform {
   readonly cwd: string
   /** The directory of the installed package. */
   readonly root: string
-  /** The flags choose the name and the level, so `log` may discard everything before this call. */
+  /**
+   * Opens the log with the name and level from the flags. Anything that is logged before this call may be
+   * discarded.
+   */
   readonly openLog: (name: string, level: LogLevel) => void
   readonly setUmask: (mask: number) => void
-  /** After this call, a request to stop resolves the promise, and no longer ends the process. */
+  /**
+   * Resolves when the process is asked to stop. After this call, such a request no longer ends the process by
+   * itself.
+   */
   readonly untilStopRequested: () => Promise<undefined>
 }
 
 /** Prints nothing. @throws CommanderError */
 export function parseFlags(defineFlags: EntryPoint['defineFlags'], argv: readonly string[]): Command {
   const command = new Command().exitOverride().configureOutput({ writeErr: () => {} })
-  // Commander calls the hooks that check several flags together only before an action.
+  // Register an empty action, because Commander runs the hooks that validate combinations of flags only
+  // before an action.
   return defineFlags(command)
     .action(() => {})
     .parse(argv, { from: 'user' })

@@ -35,7 +35,10 @@ export function addLeaderElectionFlags(command: Command): Command {
     )
 }
 
-/** Only the timings that were given. With any of them, a Lease is held for its full duration. */
+/**
+ * Returns only the timings that a flag or the file sets. If any is set, a standby waits for the Lease to
+ * expire instead of taking over early.
+ */
 export function leaderElectionTimingsOf(
   command: Command,
   file: Partial<LeaderElectionTimings> = {},

@@ -46,7 +46,8 @@ export function liveIdentity(
       texts = read()
       hasFailed = false
     } catch (error) {
-      // Under sudo, another thread can have the user's ids for a moment. Only a lasting refusal is a problem.
+      // Do not warn about a single EACCES. Under sudo, another thread can briefly switch the process to the
+      // user's ids, so only a repeated failure is a problem.
       if (hasFailed || codeOf(error) !== 'EACCES')
         log.warn('cannot reload certificate files; keeping the previous ones', { error: messageOf(error) })
       hasFailed = true

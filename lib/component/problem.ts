@@ -7,6 +7,6 @@ export interface Problem {
   /** `error`: some requests or workloads fail now. `warning`: redundancy or a feature is reduced. */
   readonly severity: 'error' | 'warning'
   readonly message: string
-  /** Without `--name` or `--dir`; `clusterStatus` adds them. */
+  /** The commands omit `--name` and `--dir`, which `clusterStatus` adds. */
   readonly fixes: readonly Fix[]
 }

@@ -74,7 +74,8 @@ export async function openSecurePort(
     const page = zPages(path, headers['accept'])
     if (path !== '/metrics' && page === undefined) return text(404, '404 page not found\n')
     if (auth === undefined) return text(403, `${path} requires --authentication-kubeconfig\n`)
-    // Without a client CA, the listener has verified the certificate against some other CA.
+    // Without `--client-ca-file`, ignore the client certificate, because the listener has verified it against
+    // some other CA.
     const caller = { headers, signal, peer: flags.clientCaFile === undefined ? undefined : peer }
     const denial = await auth.check(caller, [{ nonResourceAttributes: { verb: 'get', path } }])
     return denial ?? page ?? text(200, await platform.metrics.expose())

@@ -60,8 +60,8 @@ export function parseUpstreams(text: string): readonly Address[] {
 }
 
 /**
- * For `skedia up`. Its nodes have their own networks, from which only 127.0.0.1 of the host's loopback is
- * reachable.
+ * Like `parseUpstreams`, for `skedia up`. Its nodes have their own network namespaces, so it refuses every
+ * loopback address except 127.0.0.1, the only one that they can reach on the host.
  */
 export function parseUpstreamsOfNodes(text: string): readonly Address[] {
   const servers = parseUpstreams(text)
