@@ -1,6 +1,7 @@
 /**
- * A client takes a 404 to mean that its object was deleted. So before a request for an unknown API is routed,
- * this replica catches up with the store's CRDs and APIServices. If it cannot, the request fails with 5xx.
+ * A client interprets a 404 as the deletion of its object. Before this replica routes a request for an
+ * unknown API, it therefore catches up with the CRDs and APIServices in the store. If it cannot catch up, the
+ * request fails with a 5xx status.
  */
 import type { Resource } from '../lib/api/kind.ts'
 import type { GroupVersionKind } from '../lib/api/meta/schema.ts'

@@ -1,7 +1,7 @@
 /**
  * Writes pod status updates in the background, one request per pod at a time, so that an old result never
- * overwrites a newer one. Superseded updates are dropped. A failed write is not repeated, because it may
- * be outdated by then. The pod is attempted again instead.
+ * overwrites a newer one. Superseded updates are dropped. A failed write is not repeated, because it may be
+ * outdated by then. The pod is scheduled again instead.
  */
 import { isNotFound } from '../lib/api/meta/status.ts'
 import { messageOf } from '../lib/platform/assert.ts'

@@ -1,7 +1,8 @@
 /**
  * Starts all watch caches of a replica in a busy cluster. Otherwise, when another replica dies, this one
  * would load dozens of resources, and the store would replay their history, while all clients reconnect.
- * Upstream always starts all caches. A quiet cluster is spared their memory, as it can load them quickly.
+ * Upstream always starts all caches. In a quiet cluster they start on demand, which saves memory, because
+ * such a cluster can load them quickly.
  */
 import type { Parts } from '../parts.ts'
 

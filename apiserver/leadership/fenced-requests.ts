@@ -39,9 +39,9 @@ export function termOf({ headers }: Pick<HttpRequest, 'headers'>): TermId | unde
 }
 
 /**
- * For a request that is passed on to another server, outside any transaction. This stops a leader that was
- * replaced before the request arrived, but not one that is replaced while it is served.
- * @throws TermEnded; StoreError
+ * Checks the term of a request that is forwarded to another server, and so has no transaction. This stops a
+ * leader that was replaced before the request arrived, but not one that is replaced while the request is
+ * served. @throws TermEnded; StoreError
  */
 export async function confirmTerm(terms: TermGuard, http: HttpRequest): Promise<void> {
   const term = termOf(http)

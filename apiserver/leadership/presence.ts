@@ -1,7 +1,8 @@
 /**
- * Tells the standbys when a leader's connection closes. A leader watches its own Lease under its term. If
- * that watch is broken off, this apiserver notes it in the Lease, which reaches standbys on every apiserver.
- * A leader that still runs sees the note too, and removes it by renewing the Lease.
+ * Tells the standbys when a leader's connection closes. A leader watches its own Lease, through a request
+ * that carries its term. If that watch breaks, this apiserver sets `isDisconnected` in the Lease, so that
+ * standbys learn of it through any apiserver. A leader that is still running sees the mark too, and removes
+ * it by renewing the Lease.
  */
 import { type TermId, termRecordOf, withTermRecord } from '../../lib/api/coordination/leader-term.ts'
 import { leases } from '../../lib/api/coordination/lease.ts'

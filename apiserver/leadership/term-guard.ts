@@ -1,8 +1,8 @@
 /**
  * Makes a store transaction conditional on a leader's term. The transaction compares the revision of the
- * Lease in which the term was last seen. That needs no key of its own, works on etcd, and ends the term
- * whoever changes or deletes the Lease. A renewal changes that revision too, so the first write after it
- * fails the comparison, and is repeated once the term has been confirmed again.
+ * Lease in which the term was last seen. This needs no extra key, works on etcd, and ends the term no matter
+ * who changes or deletes the Lease. A renewal changes the revision too. The first write after a renewal
+ * therefore fails the comparison, and is repeated once the term has been confirmed again.
  */
 import { type TermId, termRecordOf } from '../../lib/api/coordination/leader-term.ts'
 import { leases } from '../../lib/api/coordination/lease.ts'

@@ -1,7 +1,7 @@
 /**
- * Records the resources whose CEL rules or admission policies were slow, which request size does not predict.
- * The request that reveals this finishes on the main thread. Later writes to the resource go to the side
- * server, and other expensive ones that were already running are rejected with 429.
+ * Records the resources whose CEL rules or admission policies were slow, which the size of a request does not
+ * predict. The first slow request finishes on the main thread. Later writes to that resource go to the side
+ * server, and other expensive writes that were already running on the main thread are rejected with 429.
  */
 import type { CostListener } from '../../lib/api/kind.ts'
 import type { Clock } from '../../lib/platform/clock.ts'

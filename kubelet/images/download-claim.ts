@@ -1,6 +1,7 @@
 /**
- * Lets the kubelets that share an image store take turns at a layer, so that only the first downloads it. A
- * claim is the file `<owner>-<hex>.claim`. Claims only save work: two downloads of a layer do no harm.
+ * Lets the kubelets that share an image store coordinate, so that only the first one downloads a layer. A
+ * kubelet claims a layer by creating the file `<owner>-<hex>.claim`. Claims are only an optimization, because
+ * two downloads of one layer do no harm.
  */
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'

@@ -1,7 +1,8 @@
 /**
- * Remembers which credentials have pulled an image, so that a pod without them cannot use the copy on the
- * node (KEP-2535). An image without a record was loaded or came with the node, and any pod may use it. An
- * image appears before its record can be written, so a pull with credentials first records its intent.
+ * Records which credentials have pulled an image, so that a pod without them cannot use the copy on the node
+ * (KEP-2535). An image without a record was loaded or came with the node, and any pod may use it. An image is
+ * stored before its record can be written, so a pull with credentials first writes an intent file, which
+ * keeps the image private after a crash.
  */
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { KubeletPlatform } from '../platform.ts'

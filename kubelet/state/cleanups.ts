@@ -1,6 +1,6 @@
 /**
- * A cleanup that fails is repeated until it succeeds, and is reported meanwhile.
- * Nothing about it is stored: the next kubelet finds the leftovers themselves (`pod-removal.ts`).
+ * Retries each failed cleanup until it succeeds, and reports it in the meantime. Pending cleanups are not
+ * stored, because the next kubelet finds the leftovers by listing them (`pod-removal.ts`).
  */
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'

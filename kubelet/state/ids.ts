@@ -1,6 +1,6 @@
 /**
  * Recognizes the ids in the names of a node's files. Log collectors, CSI drivers and users write into the
- * same directories, so a listing shows an orphan only if its name has one of these forms.
+ * same directories, so an unknown file counts as an orphan only if its name has one of these forms.
  */
 
 /** A UUID from the apiserver, or the hash of a static pod. */

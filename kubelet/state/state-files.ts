@@ -1,7 +1,7 @@
 /**
- * The node's own records on disk. A power cut can leave any file that was not synced empty or torn, and so
- * can every earlier release. A damaged record therefore counts as missing, and its reader must cope with
- * that.
+ * Reads and writes the node's records on disk. A power cut can leave an unsynced file empty or torn, and that
+ * includes any file written by an earlier release. A damaged record therefore counts as missing, and its
+ * reader must cope with that.
  */
 import { parseJsonText, stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { trusted } from '../../lib/api/meta/json.ts'

@@ -1,6 +1,6 @@
 /**
- * Decides when a pod's volumes are set up and refreshed. It does not know whether this kubelet started the
- * pod or adopted it: volumes that this process has not set up yet are simply due.
+ * Decides when a pod's volumes are set up and refreshed. It treats a new pod and an adopted pod alike: any
+ * volume that this process has not set up yet is due.
  */
 import { ApiError } from '../../lib/api/meta/status.ts'
 import { NetworkError } from '../../lib/platform/network.ts'

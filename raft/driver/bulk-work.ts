@@ -1,7 +1,7 @@
 /**
- * Stretches a member's timeouts while it works through a large amount of data. Such work yields between
- * slices, but any slice may wait a second for a saturated disk or for a full garbage collection. Heartbeats
- * carry the slowdown, so the peers know it before the first long pause.
+ * Stretches a member's timeouts while it processes a large amount of data. Such work yields between slices,
+ * but any slice may wait a second for a saturated disk or for a full garbage collection. Heartbeats carry the
+ * slowdown, so the peers stretch their timeouts before the first long pause.
  */
 import type { Clock } from '../../lib/platform/clock.ts'
 

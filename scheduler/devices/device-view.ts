@@ -2,8 +2,9 @@
  * Claims, classes and devices as the scheduler must see them, so that it never allocates a device twice.
  *
  * The cache may lack an allocation that is being written, or whose write timed out and can still land. The
- * view therefore keeps its own version of such a claim until the cache has a newer one. Every write carries
- * the resourceVersion of that version, so by then it has either landed or never will.
+ * view therefore keeps its own version of such a claim until the cache has a newer one. Every write is
+ * conditional on the resourceVersion of the kept version, so once the cache has a newer one, the write has
+ * either been applied or never will be.
  */
 import type { DeviceClass, ResourceClaim, ResourceSlice } from '../../lib/api/persisted.ts'
 import { deviceClasses } from '../../lib/api/resource/device-class.ts'
