@@ -19,7 +19,10 @@ export function parseRuntimeConfig(text: string, before?: Switches): Switches {
   return switches
 }
 
-/** The versions that are turned on and not served. Many test suites turn on more than they use. */
+/**
+ * Returns the API versions that `--runtime-config` enables but Skedia does not serve. Many test suites enable
+ * more versions than they use.
+ */
 export function unservedVersionsOf(
   flags: FeatureFlags & { readonly runtimeConfig?: Switches },
 ): readonly string[] {
@@ -40,7 +43,8 @@ export function runtimeConfigOf(flags: FeatureFlags & { readonly runtimeConfig?:
   for (const { group, version, gate } of prereleaseKinds)
     if (gate && runtimeConfig[`${group}/${version}`] && !gates[gate])
       throw invalidFlag('--runtime-config', `${group}/${version} needs --feature-gates=${gate}=true`)
-  // In Skedia 0.3.0, the gate alone served v1alpha1.
+  // Skedia 0.3.0 served v1alpha1 whenever this gate was on, so a cluster that names no Kubernetes release
+  // still does.
   const keepsAlpha = isLenient && featureGates['MutatingAdmissionPolicy'] === true
   return keepsAlpha ? { 'api/alpha': true, ...runtimeConfig } : runtimeConfig
 }
