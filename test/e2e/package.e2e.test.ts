@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import {
   cpSync,
+  existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -14,6 +15,7 @@ import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
+import { nightly } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 
 t.setTimeout(2 * testTimeoutMs)
@@ -56,6 +58,7 @@ t.test('the package is packed and installed', async (t) => {
     tarball,
     'jest@29.7.0',
   )
+  t.notOk(existsSync(`${directory}/node_modules/@clinic`), 'clinic is optional')
   // Jest brings the newest types of Node, and the package promises those of Node 20.
   for (const name of ['tap', 'vitest', '@kubernetes', '@types', 'fast-check']) {
     rmSync(`${directory}/node_modules/${name}`, { recursive: true, force: true })
@@ -172,4 +175,16 @@ t.test('the type declarations are complete', async (t) => {
   writeFileSync(`${directory}/typed.ts`, program)
   const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node']
   t.equal(await run(process.execPath, compiler, ...flags, 'typed.ts'), '')
+})
+
+t.test("skedia profile uses the project's own clinic", { ...nightly, timeout: testTimeoutMs }, async (t) => {
+  const { peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'))
+  const flame = `@clinic/flame@${peerDependencies['@clinic/flame']}`
+  await run('npm', 'install', '--ignore-scripts', '--no-audit', '--no-fund', flame)
+  await cluster.create('--minimal', '--runtime=fake')
+  const cache = `${directory}/cache`
+  const profile = ['npx', 'skedia', 'profile', 'leader', '--time=1s', `--name=${cluster.name}`]
+  t.match(await run('env', `XDG_CACHE_HOME=${cache}`, ...profile), /\.clinic-flame\.html\n$/)
+  const cached = existsSync(`${cache}/skedia`) ? readdirSync(`${cache}/skedia`) : []
+  t.notMatch(cached.join(), 'clinic', 'nothing was installed')
 })

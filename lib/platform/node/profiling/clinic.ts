@@ -1,6 +1,7 @@
 /**
- * Turns a recording into a clinic report. Each tool has hundreds of dependencies, so it is installed on first
- * use. Only clinic's libraries are used: its usage reporting and update check are in its command line.
+ * Turns a recording into a clinic report. Each tool has hundreds of dependencies, so it is an optional peer,
+ * and is otherwise installed on first use. Only clinic's libraries are used: its usage reporting and update
+ * check are in its command line.
  */
 import { execFile } from 'node:child_process'
 import {
@@ -20,16 +21,19 @@ import { homedir, userInfo } from 'node:os'
 import { basename, delimiter, dirname, resolve } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
+import { codeOf } from '../../assert.ts'
 import { html } from '../../encoding/markup.ts'
 import type { ClinicTool, DoctorProfile, Recording } from './recorder.ts'
 import { mapHeapFrames, sourceRoot } from './source-names.ts'
 import { cpuStacks } from './stacks.ts'
 
-/** The tools of clinic 13. They are pinned because this file writes their data formats. */
-const packages = {
-  flame: { name: '@clinic/flame', version: '13.0.0' },
-  doctor: { name: '@clinic/doctor', version: '11.0.0' },
-  heapprofiler: { name: '@clinic/heap-profiler', version: '5.0.0' },
+/**
+ * The tools of clinic 13. `package.json` pins their versions, because this file writes their data formats.
+ */
+const packageNames = {
+  flame: '@clinic/flame',
+  doctor: '@clinic/doctor',
+  heapprofiler: '@clinic/heap-profiler',
 } as const
 
 /** Removed from reports, so that opening one contacts no server. */
@@ -42,12 +46,30 @@ const markedRoot = `${sourceRoot}/bundle.js/..`
 const installTimeoutMs = 600_000
 const progressEveryMs = 30_000
 
+function packageOf(tool: ClinicTool): { readonly name: string; readonly version: string } {
+  const name = packageNames[tool]
+  const { peerDependencies } = createRequire(import.meta.url)('skedia/package.json')
+  return { name, version: peerDependencies[name] }
+}
+
+/** Loads from the project that has installed Skedia, if it has the tool in the pinned version too. */
+function findUsersCopy(tool: ClinicTool): NodeJS.Require | undefined {
+  const { name, version } = packageOf(tool)
+  const load = createRequire(import.meta.url)
+  try {
+    return load(`${name}/package.json`).version === version ? load : undefined
+  } catch (error) {
+    if (codeOf(error) === 'MODULE_NOT_FOUND') return undefined
+    throw error
+  }
+}
+
 function installDirectoryOf(tool: ClinicTool): string {
   const chosen = resolve(process.env['XDG_CACHE_HOME'] || `${homedir()}/.cache`)
   // sudo may keep HOME, and root must not load code from a cache that another user can write.
   const cache =
     process.getuid?.() !== 0 || isOnlyRoots(`${chosen}/skedia`) ? chosen : `${userInfo().homedir}/.cache`
-  return resolve(cache, 'skedia', `clinic-${tool}-${packages[tool].version}`)
+  return resolve(cache, 'skedia', `clinic-${tool}-${packageOf(tool).version}`)
 }
 
 /**
@@ -61,15 +83,19 @@ function isOnlyRoots(path: string): boolean {
   return isSafe && (path === '/' || isOnlyRoots(dirname(path)))
 }
 
-/** Installs the tool unless it is cached. An interrupted install is never used. @throws if npm fails */
+/**
+ * Installs the tool, unless the user has installed it or it is cached. An interrupted install is never used.
+ * @throws if npm fails
+ */
 export async function installClinic(
   tool: ClinicTool,
   onInstall: (message: string) => void,
   signal?: AbortSignal,
 ): Promise<void> {
   const directory = installDirectoryOf(tool)
-  if (existsSync(directory)) return
-  const spec = `${packages[tool].name}@${packages[tool].version}`
+  if (findUsersCopy(tool) !== undefined || existsSync(directory)) return
+  const { name, version } = packageOf(tool)
+  const spec = `${name}@${version}`
   onInstall(`installing ${spec} into ${directory} (first use only)`)
   mkdirSync(dirname(directory), { recursive: true })
   const staging = mkdtempSync(`${directory}.partial-`)
@@ -137,8 +163,8 @@ export async function writeClinicReport(
   stem: string,
   warning?: string,
 ): Promise<ClinicReport> {
-  const load = createRequire(`${installDirectoryOf(recording.tool)}/`)
-  const { name, version } = packages[recording.tool]
+  const load = findUsersCopy(recording.tool) ?? createRequire(`${installDirectoryOf(recording.tool)}/`)
+  const { name, version } = packageOf(recording.tool)
   const dataPath = resolve(`${stem}.clinic-${recording.tool}`)
   const part = (suffix: string): string => `${dataPath}/${basename(dataPath)}-${suffix}`
   const write = (path: string, value: unknown): void => {
