@@ -231,7 +231,8 @@ export function applyOperator(operator: string, left: CelValue, right: CelValue)
 /** `value in container`. */
 export function isIn(value: CelValue, container: CelValue): boolean {
   if (container instanceof CelMap) {
-    if (container.type !== undefined && typeof value !== 'string') throw noSuchOverload()
+    if (value instanceof Uint8Array || (container.type !== undefined && typeof value !== 'string'))
+      throw noSuchOverload()
     const key = mapKeyOf(value)
     return key !== undefined && container.get(key) !== undefined
   }
