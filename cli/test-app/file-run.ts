@@ -44,6 +44,7 @@ export async function runTestFile(file: TestFile, options: FileRunOptions): Prom
       manifests: placed(file.install.manifests),
       namespace,
       publish: false,
+      onProgress,
     })
     const app = await reportingPods(cluster, namespace, deployed, onProgress)
     const steps = file.plan.steps?.map((step) =>

@@ -50,7 +50,7 @@ const podOrNode = target(
   `${role}|(pod|node)/[-.a-z0-9]+`,
   'primary, secondary, any, all, pod/NAME, node/NAME or node/ROLE',
 )
-const oneNode = target(
+const onePodOrNode = target(
   'primary|secondary|any|pod/[-.a-z0-9]+|node/(?!all$)[-.a-z0-9]+',
   'primary, secondary, any, pod/NAME or node/NAME',
 )
@@ -86,10 +86,14 @@ export const stepActions = {
     'Runs helm upgrade with further values or another chart, or applies manifests.',
     mapping(content),
   ),
-  drain: described("Cordons a pod's node, and evicts the application's pods from it.", oneNode),
+  drain: described("Cordons a pod's node, and evicts the application's pods from it.", onePodOrNode),
   kill: described('Sends SIGKILL to the containers of a pod, and keeps them down.', pod),
   pause: described('Freezes a pod or a node.', podOrNode),
-  partition: described('Cuts a pod or a node off from all others.', podOrNode),
+  partition: described(
+    'Separates a pod or its node from the other replicas. The clients reach both sides.',
+    onePodOrNode,
+  ),
+  isolate: described('Cuts a pod or a node off from everything, including the clients.', podOrNode),
   'power-off': described("Takes the power from a pod's node.", podOrNode),
   'power-cut': described(
     'Like power-off, and the claims lose what was not synced. It needs root.',

@@ -43,7 +43,7 @@ t.test('the files of the manual and the examples are valid', async (t) => {
   )
   t.match(client, { files: [`${dir}/find-primary`], timeoutMs: 2_000 })
   t.match(read(`${web}primary: a\n${faults}`).plan.steps, [
-    { kind: 'isolate', durationMs: 40_000, expect: { outageMs: 45_000 } },
+    { kind: 'split', from: ['all'], durationMs: 40_000, expect: { outageMs: 45_000 } },
     { target: 'all' },
   ])
   for (const name of ['broken', 'fixed'])

@@ -210,7 +210,14 @@ class Reader {
     const target = `${actions[action]}`
     if (/^(node\/)?(primary|secondary)$/.test(target) && this.#file.primary === undefined)
       refuse([...at, action], `names the ${target}, so the file needs the key primary`)
-    return trusted<TestStep>({ kind: action === 'partition' ? 'isolate' : action, target, ...shared })
+    if (action !== 'partition') return trusted<TestStep>({ kind: action, target, ...shared })
+    return {
+      kind: 'split',
+      target,
+      with: [],
+      from: [target.startsWith('node/') ? 'node/all' : 'all'],
+      ...shared,
+    }
   }
 
   #content(at: ValuePath, { chart, values, set, manifests }: WrittenContent): Content {

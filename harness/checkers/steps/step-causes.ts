@@ -138,7 +138,7 @@ function killedContainer({ stopped, take }: Evidence): StepCause | undefined {
   const harm = cut.length > 0 ? `, which cut ${counted(cut.length, 'request')}` : ''
   return {
     name: 'sigterm-ignored',
-    evidence: `The container ${listed(killed.map(({ name }) => name))} of ${namesOf(pods)} did not exit after ${killed[0]?.signal ?? 'SIGTERM'}, and got SIGKILL at the end of its grace period of ${duration(pods[0].graceMs)}${harm}.`,
+    evidence: `In ${namesOf(pods)}, ${listed(killed.map(({ name }) => name))} did not exit after ${killed[0]?.signal ?? 'SIGTERM'}, and got SIGKILL at the end of the grace period of ${duration(pods[0].graceMs)}${harm}.`,
     remedy:
       'A shell that is process 1 passes no signal on: start the program with exec. Otherwise handle the signal in the program.',
   }

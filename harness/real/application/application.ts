@@ -46,6 +46,8 @@ export interface DeployOptions extends ReleaseContent {
   readonly settled?: PodCheck
   /** With `false`, the replicas get no addresses on this machine. Clients in a pod need none. */
   readonly publish?: boolean
+  /** Receives the reason why `primary` or `settled` does not pass yet, every ten seconds. */
+  readonly onProgress?: (text: string) => void
 }
 
 export interface ApplicationClient extends RecorderOptions, ReplicaClient {}
@@ -79,6 +81,7 @@ const optionNames = [
   'primary',
   'settled',
   'publish',
+  'onProgress',
 ] as const
 
 /** Resolves when all replicas are ready, and have settled. @throws Error that says why they have not */
@@ -100,7 +103,7 @@ export async function deploy(cluster: Cluster, options: DeployOptions): Promise<
   const install = (): Promise<void> => installation.install(options)
   const replicas = await Replicas.deploy({ ...options, cluster, selector, manifests, namespace, install })
   const untilReady = async (): Promise<void> => {
-    if (primary ?? settled) await untilSettled(site)
+    if (primary ?? settled) await untilSettled(site, options.onProgress)
   }
   await untilReady()
   const parts = {

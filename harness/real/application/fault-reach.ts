@@ -27,6 +27,14 @@ export function podsTouchedBy(
   layout: Layout,
 ): readonly string[] {
   if (isAppliedBy('application', injection.fault)) return injection.targets
+  const { fault: scheduled, targets } = injection
+  // The test has resolved the role to other pods of the application, so the target was separated from those.
+  if (scheduled.kind === 'split' && scheduled.from.some(applicationRoleOf))
+    return [
+      ...new Set(
+        pods.filter((pod) => targets.some((name) => covers(parseTarget(name), pod))).map(({ name }) => name),
+      ),
+    ]
   const touched = parsedFaultsOf(injection, layout).flatMap((fault) =>
     fault.kind === 'partition'
       ? separatedPods(fault.groups, pods, layout)

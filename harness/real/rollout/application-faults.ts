@@ -126,11 +126,12 @@ export class ApplicationFaults {
           `it would also hit the clients' pod on ${log.clientNode}; use a cluster with one more node`,
         )
       log.subjects.push(...targets.map((target) => target.replace(/^.*\//, '')))
-      const groups =
-        fault.kind === 'split'
-          ? { with: await resolveAll(fault.with), from: await resolveAll(fault.from) }
-          : {}
-      return targets.map((target) => ({ ...fault, ...groups, target, atMs: 0 }))
+      if (fault.kind !== 'split') return targets.map((target) => ({ ...fault, target, atMs: 0 }))
+      const own = await resolveAll(fault.with)
+      // In `from`, `all` means all others. The clients' pod is in neither group, so it reaches both.
+      const from = (await resolveAll(fault.from)).filter((name) => ![...targets, ...own].includes(name))
+      if (from.length === 0) throw new VacantRole('no pod is left for the other side of the partition')
+      return targets.map((target) => ({ ...fault, with: own, from, target, atMs: 0 }))
     } catch (error) {
       if (!(error instanceof VacantRole)) throw error
       log.misses.push(error.message)

@@ -59,6 +59,11 @@ export class Installation {
     const { cluster, internals, namespace } = this.#site
     if (internals.cleanups) {
       const earlier = await this.#listLeftovers()
+      const other = earlier.find(({ kind }) => kind === pods.kind)?.metadata.name
+      if (other !== undefined && (content.chart !== undefined || content.manifests?.length))
+        throw new Error(
+          `the test would also disrupt the pod ${other}, which is already in the namespace ${namespace}; choose another namespace, or select only your own pods`,
+        )
       internals.cleanups.add(() => this.#remove(earlier))
     }
     if (content.chart === undefined && !content.manifests?.length) return

@@ -86,7 +86,8 @@ export async function plannedSteps(
     const durationMs = isAppliedBy('application', step) ? 0 : defaultDurationMs
     const direction = step.kind === 'isolate' ? { direction: 'both' } : {}
     const faults = [trusted<Fault>({ target: 'all', durationMs, ...direction, ...step, atMs: 0 })]
-    const label = 'target' in step ? `${step.kind} ${step.target}` : step.kind
+    const label =
+      'target' in step ? `${step.kind === 'split' ? 'partition' : step.kind} ${step.target}` : step.kind
     return {
       label,
       ...withoutContent(faults),

@@ -127,6 +127,20 @@ t.test('a step waits until the application has settled', async (t) => {
   t.ok(Number(reportedSteps(run)[1]?.step.tookMs) >= 15_000)
 })
 
+t.test('a partition separates the primary from the other replicas only', async (t) => {
+  const { app, client } = await setup(t)
+  const run = await app.test(
+    { steps: [{ kind: 'split', target: 'primary', with: [], from: ['all'] }] },
+    client,
+  )
+  t.same(
+    run.application?.faults.map(({ touched }) => touched),
+    [['pod/db-0']],
+    verdictText(run),
+  )
+  t.equal(reportedSteps(run)[1]?.step.label, 'partition primary (db-0)')
+})
+
 t.test('an upgrade that replaces no pod does not hold', async (t) => {
   const { app, client } = await setup(t)
   const run = await app.test({ steps: [{ kind: 'upgrade', manifests: [statefulSet('db:1')] }] }, client)

@@ -30,7 +30,7 @@ import {
   startCommandClient,
   startHttpClients,
 } from './pod-clients.ts'
-import { type CheckedSite, holdupOf, StepStuck, untilNoHoldup } from './settling.ts'
+import { type CheckedSite, type Holdup, holdupOf, StepStuck, untilNoHoldup } from './settling.ts'
 import { isSchedule, plannedSteps, type StepPlan } from './step-plan.ts'
 import { type StepClients, StepRunner } from './step-runner.ts'
 
@@ -47,6 +47,7 @@ export interface TestedApplication {
   readonly acknowledged: Set<string>
   /** What to add if the application does not work before the first step. */
   readonly advice: readonly string[]
+  readonly onProgress?: ((text: string) => void) | undefined
 }
 
 /** Clients that work, as far as can be seen without any fault. */
@@ -67,6 +68,7 @@ const podTimeoutMs = 2_000
 const firstSuccessMsMax = 30_000
 const steadyMs = 1_000
 const relabelMs = 500
+const reportMs = 10_000
 
 export function isPodClient(client: object): client is PodClient {
   return 'http' in client || 'image' in client
@@ -90,7 +92,8 @@ export async function testInSteps(
   if (kind !== 'replicas' && site.internals.settings.runtime !== 'runc')
     throw new RangeError("clients in a pod need a cluster with runtime: 'runc'")
   const planned = await plannedSteps(site, plan, kind)
-  await untilSettled(site)
+  const onProgress = isSchedule(plan) ? undefined : plan.onProgress
+  await untilSettled(site, onProgress)
   const run: TestRun = new ApplicationRun(
     site.cluster,
     { title, timeoutMs, intervalMs, runsDir, syncDisks },
@@ -98,7 +101,7 @@ export async function testInSteps(
   )
   const programs: PodProgram[] = []
   try {
-    const clients = await startClients(application, run, client, programs)
+    const clients = await startClients({ ...application, onProgress }, run, client, programs)
     const runner = new StepRunner(site, run, clients, isSchedule(plan) ? {} : plan)
     const faults = new ApplicationFaults(site, disruptions)
     await runner.observing(async () => {
@@ -117,15 +120,28 @@ export async function testInSteps(
 }
 
 /** @throws Error that says what has not settled within the cluster's timeout */
-export async function untilSettled(site: CheckedSite): Promise<void> {
-  const { timeoutMs } = site.internals.settings
-  await untilNoHoldup(site, site.cluster.nowMs() + timeoutMs, () => holdupOf(site)).catch(
-    (cause: unknown) => {
-      throw cause instanceof StepStuck
-        ? new Error(`the application does not settle without any step: ${cause.message}`, { cause })
-        : cause
-    },
-  )
+export async function untilSettled(site: CheckedSite, onProgress?: (text: string) => void): Promise<void> {
+  const report = throttled(site, onProgress)
+  const probe = async (): Promise<Holdup | undefined> => {
+    const holdup = await holdupOf(site)
+    if (holdup) report(holdup.reason)
+    return holdup
+  }
+  const deadlineMs = site.cluster.nowMs() + site.internals.settings.timeoutMs
+  await untilNoHoldup(site, deadlineMs, probe).catch((cause: unknown) => {
+    if (!(cause instanceof StepStuck)) throw cause
+    throw new Error(`the application does not settle without any step: ${cause.message}`, { cause })
+  })
+}
+
+/** Reports why a wait is taking long, so that a user who has made a mistake need not await its timeout. */
+function throttled({ cluster }: CheckedSite, onProgress?: (text: string) => void): (reason: string) => void {
+  let dueMs = cluster.nowMs() + reportMs
+  return (reason) => {
+    if (cluster.nowMs() < dueMs) return
+    dueMs = cluster.nowMs() + reportMs
+    onProgress?.(`waiting: ${reason}`)
+  }
 }
 
 function kindOf(client: PodClient): 'http' | 'commands' {
@@ -165,15 +181,24 @@ async function startClients(
   if ('http' in client) return startHttp(site, run, { ...options, requests: requestsOf(client) }, programs)
   const program = await startCommandClient(site, client, options)
   programs.push(program)
-  const { setup } = client
+  let report = throttled(site, application.onProgress)
+  const reporting = <T>(name: string, work: Promise<T>): Promise<T> =>
+    work.catch((error: unknown) => {
+      report(`${name} fails: ${messageOf(error)}`)
+      throw error
+    })
+  const { setup, read } = client
   if (setup !== undefined)
-    await untilClientWorks(site.cluster, "the client's setup", () => program.run(setup))
+    await untilClientWorks(site.cluster, "the client's setup", () => reporting('setup', program.run(setup)))
   const access: StoreAccess = {
     name: 'client',
-    write: program.write,
-    read: (signal) => program.run(client.read, signal),
+    write: (value, signal) => reporting('write', program.write(value, signal)),
+    read: (signal) => reporting('read', program.run(read, signal)),
   }
-  return { ...(await prepareWrites(application, run, () => [access])), kind: 'commands', program }
+  const clients = await prepareWrites(application, run, () => [access])
+  // From now on, failures are results.
+  report = () => {}
+  return { ...clients, kind: 'commands', program }
 }
 
 async function prepareWrites(
@@ -216,7 +241,7 @@ async function startHttp(
   }
   const program = await startHttpClients(site, options.requests, options, onSample)
   programs.push(program)
-  const isSteady = async (): Promise<undefined | { readonly reason: string }> => {
+  const isSteady = async (): Promise<Holdup | undefined> => {
     program.requireRunning()
     const failures = early.filter(({ error }) => error !== undefined)
     const sinceMs = (failures.at(-1) ?? early[0])?.returnMs ?? Infinity
