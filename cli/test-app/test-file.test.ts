@@ -2,7 +2,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import t from 'tap'
+import { fakeShell } from '../../cluster/host/testing/fakes.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
+import { main } from '../main.ts'
 import { readTestFile } from './test-file.ts'
 import { testFileSchemaText } from './test-file-schema.ts'
 
@@ -112,4 +114,15 @@ t.test('docs/reference/test-app.schema.json is up to date', async (t) => {
     JSON.parse(testFileSchemaText()),
     'run: npm run generate:docs',
   )
+})
+
+t.test('the command says at once that a host cannot run real pods, also in its JUnit file', async (t) => {
+  const args = ['test-app', resolve('examples/rollout/broken.yaml'), '--junit', `${dir}/junit.xml`]
+  const shell = { ...fakeShell({ args }), platform: 'darwin arm64' }
+  t.equal(await main(shell), 2)
+  t.match(shell.err.join(''), /^✗ cannot run this test here — it needs real pods: real containers need Linux/)
+  t.match(readFileSync(`${dir}/junit.xml`, 'utf8'), /errors="1".*<error message="cannot run this test here/s)
+  const mistaken = fakeShell({ args: ['test-app', `${dir}/bad.yaml`] })
+  t.equal(await main(mistaken), 64)
+  t.match(mistaken.err.join(''), 'line 1: the file has no key kind')
 })

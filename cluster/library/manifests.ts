@@ -132,14 +132,16 @@ export async function deleteObjects(client: ApiClient, objects: readonly NamedOb
   }
 }
 
-/** False also if the cluster does not serve the object's kind. */
-export async function hasObject(client: ApiClient, object: NamedObject): Promise<boolean> {
+/**
+ * The stored form of `object`, if there is one. There is none if the cluster does not serve the object's
+ * kind.
+ */
+export async function findObject(client: ApiClient, object: NamedObject): Promise<ApiObject | undefined> {
   const { name, namespace = 'default' } = object.metadata
   try {
-    await client.resource(await discover(client, object), namespace).get(name)
-    return true
+    return await client.resource(await discover(client, object), namespace).get(name)
   } catch (error) {
-    if (isNotFound(error) || error instanceof UnknownKind) return false
+    if (isNotFound(error) || error instanceof UnknownKind) return undefined
     throw error
   }
 }

@@ -15,7 +15,7 @@ import { runWith } from '../../test/planted/hunt.ts'
 import type { Item } from '../sim/search/batch.ts'
 import { scenarioOf } from '../sim/index.ts'
 import { startCluster, testController } from '../../cli/exports/index.ts'
-import { keep, recorder, simulate } from '../../cli/exports/testing.ts'
+import { deploy, keep, recorder, simulate } from '../../cli/exports/testing.ts'
 import { bugs } from '../../test/planted/bugs.ts'
 import { knownBugs } from '../controller-test/known-bugs/catalog.fixture.ts'
 import { searchOptionsOf } from '../controller-test/known-bugs/known-bug.fixture.ts'
@@ -49,6 +49,30 @@ async function openPlanted(name: string, items: readonly Item[] = seeds): Promis
   const outcomes = await runWith({ ...patch, layers: [] }, { items }, false)
   await open(patch.name, defined(outcomes.at(-1)?.run, 'a failing run'))
 }
+
+t.test("an application's step has its pods, their signals and its cause", { timeout }, async (t) => {
+  const cluster = await startCluster({ isolation: 'sim', members: 1, nodes: 2 })
+  t.teardown(() => cluster.close())
+  const manifests = ['examples/rollout/web-fixed.yaml']
+  const app = await deploy(cluster, { manifests })
+  const values: string[] = []
+  const client = {
+    write: async (_: unknown, value: string) => values.push(value),
+    read: async () => values,
+    runsDir: runs,
+  }
+  const onProgress = (text: string) => text.startsWith('step 2') && values.splice(0, 3)
+  await open(
+    'steps',
+    await app.test({ steps: [{ kind: 'delete', target: 'any' }], repeat: 2, onProgress }, client),
+  )
+  t.match(await texts('#steps-of-test nav button'), [/^✓ 1\. delete any/, /^✗ 2\. delete any/])
+  t.match(await texts('#steps-of-test .cause'), [/lost 3 writes .* no PersistentVolumeClaim.*The remedy/])
+  t.match(await texts('#steps-of-test .moment text'), ['SIGTERM', /^exit/])
+  t.equal((await texts('#steps-of-test [data-pod]')).length, 3)
+  await page.click('#steps-of-test nav button')
+  t.same(await texts('#steps-of-test .cause'), [])
+})
 
 t.test('a stale read is shown with the longest valid order, and values stay text', { timeout }, async (t) => {
   const directory = await open('one', staleRun())

@@ -8,6 +8,7 @@ export interface PodLife {
   readonly createdMs: number
   readonly node?: string | undefined
   readonly hasReadinessProbe: boolean
+  readonly hasClaim: boolean
   readonly hasPreStop: boolean
   readonly graceMs: number
   /** An open span has no end. */
@@ -51,6 +52,7 @@ export interface StepCause {
     | 'connections-cut'
     | 'no-ready-endpoint'
     | 'no-handover'
+    | 'no-claim'
     | 'eviction-refused'
     | 'volume-in-use'
     | 'volume-on-node'

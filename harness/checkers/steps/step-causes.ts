@@ -4,6 +4,7 @@
  * A client does not know which pod a Service chose for it, so a failed request is explained by what was
  * happening to the pods when it was sent. The rules take turns, and each request is explained only once.
  */
+import { isAppliedBy } from '../../../lib/faults/fault.ts'
 import type { ContainerStop, PodLife, StepCause } from '../../../lib/trace/step-chart.ts'
 import type { Span } from '../../../lib/trace/trace.ts'
 import { clipped, counted, duration, listed } from '../../../lib/trace/wording.ts'
@@ -30,6 +31,7 @@ interface Evidence extends StepResult {
 const rules: readonly ((evidence: Evidence) => StepCause | undefined)[] = [
   blockedStep,
   volumeOnNode,
+  dataWithoutClaim,
   failedHook,
   killedContainer,
   missingHandover,
@@ -41,11 +43,8 @@ const rules: readonly ((evidence: Evidence) => StepCause | undefined)[] = [
 
 export function causesOf(result: StepResult, record: StepsRecord): readonly StepCause[] {
   const { step } = result
-  // A crash or a partition fails requests by itself.
-  let unexplained =
-    step.kinds.every((kind) => plannedKinds.includes(kind)) && record.clients !== 'replicas'
-      ? result.failures
-      : []
+  if (result.isStarved) return []
+  let unexplained = needsExplanation(result, record) ? result.failures : []
   const take: Evidence['take'] = (matches) => {
     const taken = unexplained.filter(matches)
     unexplained = unexplained.filter((failure) => !matches(failure))
@@ -59,7 +58,29 @@ export function causesOf(result: StepResult, record: StepsRecord): readonly Step
     .filter((cause) => cause !== undefined)
 }
 
-const plannedKinds: readonly string[] = ['delete', 'restart', 'upgrade', 'drain']
+/**
+ * A crash, a partition or a starved machine fails requests by itself, and so does a secondary. If a step has
+ * failed for another reason, its failed requests are not the cause.
+ */
+function needsExplanation({ step, result, problems }: StepResult, { clients }: StepsRecord): boolean {
+  if (clients === 'replicas' || !step.kinds.every((kind) => isAppliedBy('application', { kind })))
+    return false
+  return (
+    result === 'held' || problems.some(({ checker }) => checker === 'failed-requests' || checker === 'outage')
+  )
+}
+
+/** Replication would have kept a write from before the step, so only such a loss points at the storage. */
+function dataWithoutClaim({ step, lost, stopped }: Evidence): StepCause | undefined {
+  const earlier = lost.filter(({ acknowledgedMs }) => acknowledgedMs < step.startMs)
+  if (earlier.length === 0 || stopped.length === 0 || stopped.some(({ hasClaim }) => hasClaim))
+    return undefined
+  return {
+    name: 'no-claim',
+    evidence: `The step lost ${counted(earlier.length, 'write')} from before it began, and ${namesOf(stopped)} had no PersistentVolumeClaim.`,
+    remedy: 'Keep the data in a claim. An emptyDir and the files of a container are deleted with their pod.',
+  }
+}
 
 function blockedStep({ step: { stuck = '' } }: Evidence): StepCause | undefined {
   if (/eviction of \S+ is refused.*disruption budget/i.test(stuck))
@@ -225,6 +246,8 @@ function requestsAfterSignal({ stopped, record, take }: Evidence): StepCause | u
     span.startMs - delayMs <= callMs && callMs <= span.endMs + delayMs
   const failures = take((failure) => windows.some((window) => isIn(window, failure)))
   if (failures.length === 0) return undefined
+  // A failed hook has been named already.
+  if (windows.every(({ pod }) => pod.hookFailure !== undefined)) return undefined
   const pods = windows
     .filter((window) => failures.some((failure) => isIn(window, failure)))
     .map(({ pod }) => pod)

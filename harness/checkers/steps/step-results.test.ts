@@ -136,6 +136,7 @@ t.test('a cause is named only if the failures fall where it says', async (t) => 
   const pod = {
     createdMs: 0,
     hasReadinessProbe: true,
+    hasClaim: false,
     hasPreStop: false,
     graceMs: 30_000,
     ready: [],

@@ -54,8 +54,8 @@ export function withStepResults(verdict: Verdict, results: readonly StepResult[]
       ...violations.filter(({ checker }) => !isUnreliable || checker === 'stuck-step'),
     ],
     [
-      ...reasons.filter((reason) => reason !== undefined),
       ...(last?.step.stuck === undefined ? verdict.doubts : []),
+      ...reasons.filter((reason) => reason !== undefined),
     ],
   )
 }

@@ -49,6 +49,7 @@ import { witnessInRun } from './fault-witness.ts'
 import { placeOf, PodObserver, podTarget, UnreadyPods } from './pod-observer.ts'
 import type { RecordedCluster, Recorder, RecorderOptions } from './recorder.ts'
 import { ReplicaVolumes } from './replica-volumes.ts'
+import type { Replicas } from './replicas.ts'
 import { revisionsOf } from './revisions.ts'
 import { EarlierValues, nextValue } from './values.ts'
 
@@ -106,7 +107,11 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   #hasSynced = false
   #steps: (() => StepsRecord) | undefined
 
-  constructor(cluster: RecordedCluster, options: RecorderOptions, testedPods?: readonly string[]) {
+  constructor(
+    cluster: RecordedCluster,
+    options: RecorderOptions,
+    tested?: Pick<Replicas, 'targets' | 'namespace'>,
+  ) {
     if (typeof cluster?.nowMs !== 'function')
       throw new RangeError('recorder expects the cluster of startCluster()')
     warnOfUnknownOptions('recorder', options, ['title', 'timeoutMs', 'intervalMs', 'runsDir', 'syncDisks'])
@@ -126,10 +131,10 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     this.#cluster = cluster
     this.#internals = internals
     this.#options = { title, timeoutMs, intervalMs, runsDir, syncDisks }
-    this.#testedPods = testedPods
+    this.#testedPods = tested?.targets
     this.#zeroMs = cluster.nowMs()
     this.#faults = new FaultLog(cluster, this.#zeroMs)
-    this.#pods = internals && new PodObserver(internals, () => this.nowMs())
+    this.#pods = internals && new PodObserver(internals, () => this.nowMs(), tested?.namespace)
     if (hasDisks) this.#volumes = new ReplicaVolumes(clusterPaths(dirname(`${cluster.kubeconfigPath}`)).nodes)
     this.#evidence = new Evidence(runsDir, internals?.closed)
     Object.defineProperty(this.#recorder.calls, recorderKey, { value: this })

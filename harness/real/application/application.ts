@@ -6,8 +6,9 @@ import type { Cluster } from '../../../cluster/library/types.ts'
 import { completed, type Fault, type Schedule, type WrittenSchedule } from '../../../lib/faults/fault.ts'
 import { warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
 import type { Run } from '../../checkers/run.ts'
+import { Belongings } from '../rollout/belongings.ts'
 import { Disruptions } from '../rollout/disruptions.ts'
-import { Installation, type ReleaseContent } from '../rollout/installation.ts'
+import { hasContent, Installation, type ReleaseContent } from '../rollout/installation.ts'
 import { type PodCheck, requirePodCheck } from '../rollout/pod-checks.ts'
 import type { CheckedSite } from '../rollout/settling.ts'
 import { clientKey, defaultSelector } from '../rollout/site.ts'
@@ -90,7 +91,10 @@ export async function deploy(cluster: Cluster, options: DeployOptions): Promise<
   if (internals === undefined) throw new RangeError('deploy expects the cluster of startCluster()')
   requireDeployOptions(options)
   const { selector = defaultSelector, manifests = [], namespace = 'default', primary, settled } = options
+  const belongings =
+    internals.cleanups && hasContent(options) ? new Belongings(cluster, internals, namespace) : undefined
   const site: CheckedSite = {
+    belongings,
     cluster,
     internals,
     namespace,
@@ -101,7 +105,15 @@ export async function deploy(cluster: Cluster, options: DeployOptions): Promise<
   }
   const installation = new Installation(site, options)
   const install = (): Promise<void> => installation.install(options)
-  const replicas = await Replicas.deploy({ ...options, cluster, selector, manifests, namespace, install })
+  const replicas = await Replicas.deploy({
+    ...options,
+    cluster,
+    selector,
+    manifests,
+    namespace,
+    belongings,
+    install,
+  })
   const untilReady = async (): Promise<void> => {
     if (primary ?? settled) await untilSettled(site, options.onProgress)
   }
@@ -151,7 +163,7 @@ async function testSchedule(
   schedule: Schedule,
   { write, read, ...options }: ApplicationClient,
 ): Promise<Run> {
-  const run = new ApplicationRun(cluster, options, replicas.targets)
+  const run = new ApplicationRun(cluster, options, replicas)
   const accesses = () => replicaAccesses(replicas, { write, read })
   const test = new WriteTest({ cluster, replicas, run, accesses }, acknowledged)
   await test.prepare(advice)

@@ -56,6 +56,7 @@ interface BackOff {
 export class PodObserver {
   readonly #cluster: ClusterInternals
   readonly #client: ApiClient
+  readonly #fieldSelector: string
   readonly #nowMs: () => number
   readonly #zeroWallMs: number
   readonly #crashLog: CrashLog
@@ -73,8 +74,10 @@ export class PodObserver {
   /** The Kubernetes Events and the problems that have been recorded. */
   readonly #noted = new Set<string>()
 
-  /** `nowMs` is the clock of the history. */
-  constructor(cluster: ClusterInternals, nowMs: () => number) {
+  /** `nowMs` is the clock of the history. A cluster that others use too is observed only in `namespace`. */
+  constructor(cluster: ClusterInternals, nowMs: () => number, namespace?: string) {
+    this.#fieldSelector =
+      cluster.cleanups && namespace ? `metadata.namespace=${namespace}` : 'metadata.namespace!=kube-system'
     this.#cluster = cluster
     this.#client = clientOver(cluster.platform, cluster.send)
     this.#nowMs = nowMs
@@ -144,7 +147,7 @@ export class PodObserver {
   }
 
   async #poll(signal: AbortSignal, isFollowed: boolean): Promise<void> {
-    const options = { signal, timeoutMs: requestTimeoutMs, fieldSelector: 'metadata.namespace!=kube-system' }
+    const options = { signal, timeoutMs: requestTimeoutMs, fieldSelector: this.#fieldSelector }
     try {
       const { items } = await this.#client.resource(pods).list(options)
       const current = new Map(items.map((pod) => [podTarget(pod.metadata), stateOf(pod)]))

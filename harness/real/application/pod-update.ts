@@ -7,12 +7,13 @@ import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import type { Pod } from '../../../lib/api/types.ts'
 import { warn } from '../../../lib/platform/node/warnings.ts'
 import { byName } from '../../../lib/trace/wording.ts'
+import { type ApplicationSite, ownAmong } from '../rollout/site.ts'
 import { podTarget } from './pod-observer.ts'
 import { changedSettingOf, type PodSettings, readPodSettings } from './pod-settings.ts'
 import { findOutdatedPods, type OutdatedPod } from './revisions.ts'
 import { until } from './waiting.ts'
 
-export interface PodSelection {
+export interface PodSelection extends Pick<ApplicationSite, 'belongings'> {
   readonly cluster: Cluster
   readonly namespace: string
   readonly selector: string
@@ -118,9 +119,10 @@ async function deleteNext(
 }
 
 /** These include the pods that are terminating, which may still serve and vote. */
-async function selectedPods({ cluster, namespace, selector }: PodSelection): Promise<readonly Pod[]> {
+async function selectedPods(selection: PodSelection): Promise<readonly Pod[]> {
+  const { cluster, namespace, selector } = selection
   const { items } = await cluster.client.resource(pods, namespace).list({ labelSelector: selector })
-  return items.filter((pod) => !isPodTerminal(pod))
+  return (await ownAmong(selection, items)).filter((pod) => !isPodTerminal(pod))
 }
 
 function describe({ pod, reason }: OutdatedPod): string {

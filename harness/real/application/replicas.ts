@@ -16,7 +16,7 @@ import { Semaphore } from '../../../lib/platform/async/semaphore.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { byName } from '../../../lib/trace/wording.ts'
 import { crashLines } from '../../report/run-text.ts'
-import { clientKey, defaultSelector } from '../rollout/site.ts'
+import { type ApplicationSite, clientKey, defaultSelector, ownAmong } from '../rollout/site.ts'
 import { CrashLog } from './crashes.ts'
 import { podNameLabel, podTarget, replicaKey, stateOf, UnreadyPods } from './pod-observer.ts'
 import { readPodsBefore, updatePods } from './pod-update.ts'
@@ -34,7 +34,7 @@ export interface Replica {
 }
 
 /** The options of `deploy`, with their defaults. */
-interface Deployment {
+interface Deployment extends Pick<ApplicationSite, 'belongings'> {
   readonly cluster: Cluster
   readonly selector: string
   readonly namespace: string
@@ -115,6 +115,10 @@ export class Replicas {
 
   get current(): readonly Replica[] {
     return this.#slots.map(({ pod, addresses }) => ({ name: `${pod.metadata.name}`, ...addresses }))
+  }
+
+  get namespace(): string {
+    return this.#deployment.namespace
   }
 
   get targets(): readonly string[] {
@@ -299,9 +303,10 @@ async function setTaints({ client }: Cluster, isTainted: boolean): Promise<true>
   return true
 }
 
-async function activePods({ cluster, namespace, selector }: Deployment): Promise<readonly Pod[]> {
+async function activePods(deployment: Deployment): Promise<readonly Pod[]> {
+  const { cluster, namespace, selector } = deployment
   const { items } = await cluster.client.resource(pods, namespace).list({ labelSelector: selector })
-  return items
+  return (await ownAmong(deployment, items))
     .filter((pod) => isPodActive(pod) && pod.metadata.labels?.[clientKey] === undefined)
     .sort((a, b) => byName(`${a.metadata.name}`, `${b.metadata.name}`))
 }
@@ -359,7 +364,11 @@ async function expose(
       ports: numbers.map((port) => ({ name: `port-${port}`, port })),
     },
   })
-  const service = await cluster.client.resource(services, namespace).get(metadata.name)
+  const serviceClient = cluster.client.resource(services, namespace)
+  clusterInternals
+    .get(cluster)
+    ?.cleanups?.add(() => serviceClient.deleteCollection({ fieldSelector: `metadata.name=${serviceName}` }))
+  const service = await serviceClient.get(metadata.name)
   const nodePortOf = (number: number): number =>
     Number(service.spec?.ports?.find(({ port }) => port === number)?.nodePort)
   const ports = declared.flatMap(({ containerPort, name = containerPort }) =>

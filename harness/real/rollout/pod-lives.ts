@@ -11,7 +11,7 @@ import { type ApiClient, createInformers } from '../../../lib/client/index.ts'
 import type { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import type { ContainerStop, OpenSpan, PodLife } from '../../../lib/trace/step-chart.ts'
 import { replicaKey } from '../application/pod-observer.ts'
-import type { ApplicationSite } from './site.ts'
+import { type ApplicationSite, ownAmong } from './site.ts'
 
 /** The times are those at which the watches delivered the changes, because the API has only whole seconds. */
 export class PodLives {
@@ -48,7 +48,7 @@ export class PodLives {
       add: (pod) => {
         this.#add(pod)
         noteSlices()
-        tasks.run('annotating a pod', (signal) => this.#askForSignals(pod, signal))
+        tasks.run('annotating a pod', (signal) => this.#adopt(pod, signal))
       },
       update: (_, pod) => this.#notePod(pod),
       delete: (pod) => {
@@ -78,6 +78,7 @@ export class PodLives {
       name: pod.metadata.name,
       createdMs: this.#nowMs(),
       hasReadinessProbe: containers.some(({ readinessProbe }) => readinessProbe),
+      hasClaim: pod.spec.volumes?.some(({ persistentVolumeClaim }) => persistentVolumeClaim) ?? false,
       hasPreStop: containers.some(({ lifecycle }) => lifecycle?.preStop),
       graceMs: 1000 * (pod.spec.terminationGracePeriodSeconds ?? 30),
       ready: [],
@@ -88,13 +89,16 @@ export class PodLives {
     this.#notePod(pod)
   }
 
-  async #askForSignals({ metadata }: Pod, signal: AbortSignal): Promise<void> {
+  /** Forgets a pod of somebody else, and asks the kubelet to record the signals of any other. */
+  async #adopt(pod: Pod, signal: AbortSignal): Promise<void> {
+    const { namespace, name, uid } = pod.metadata
     const patch = { metadata: { annotations: { [recordSignalsAnnotation]: '' } } }
-    await this.#client
-      .resource(pods, metadata.namespace)
-      .patch(metadata.name, patch, { type: 'merge', signal })
+    try {
+      if ((await ownAmong(this.#site, [pod])).length === 0) this.#lives.delete(uid)
+      else await this.#client.resource(pods, namespace).patch(name, patch, { type: 'merge', signal })
+    } catch {
       // The pod may be gone. Otherwise the page only lacks its signals.
-      .catch(() => {})
+    }
   }
 
   #notePod(pod: Pod): void {

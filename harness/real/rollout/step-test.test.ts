@@ -127,10 +127,10 @@ t.test('a step waits until the application has settled', async (t) => {
   t.ok(Number(reportedSteps(run)[1]?.step.tookMs) >= 15_000)
 })
 
-t.test('a partition separates the primary from the other replicas only', async (t) => {
+t.test("a partition separates the primary's node from those of the other replicas", async (t) => {
   const { app, client } = await setup(t)
   const run = await app.test(
-    { steps: [{ kind: 'split', target: 'primary', with: [], from: ['all'] }] },
+    { steps: [{ kind: 'split', target: 'node/primary', with: [], from: ['node/all'] }] },
     client,
   )
   t.same(
@@ -138,13 +138,16 @@ t.test('a partition separates the primary from the other replicas only', async (
     [['pod/db-0']],
     verdictText(run),
   )
-  t.equal(reportedSteps(run)[1]?.step.label, 'partition primary (db-0)')
+  t.match(reportedSteps(run)[1]?.step.label, /^partition node\/primary \(n\d\)$/)
 })
 
 t.test('an upgrade that replaces no pod does not hold', async (t) => {
   const { app, client } = await setup(t)
   const run = await app.test({ steps: [{ kind: 'upgrade', manifests: [statefulSet('db:1')] }] }, client)
-  t.match(run.verdict, { result: 'unknown', doubts: [/step 1, upgrade: it replaced no pod/] })
+  t.match(run.verdict, {
+    result: 'unknown',
+    doubts: [/to make it count/, /step 1, upgrade: it replaced no pod/],
+  })
 })
 
 t.test('a test after reset meets the pods that reset has made', async (t) => {

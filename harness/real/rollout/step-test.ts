@@ -97,7 +97,7 @@ export async function testInSteps(
   const run: TestRun = new ApplicationRun(
     site.cluster,
     { title, timeoutMs, intervalMs, runsDir, syncDisks },
-    replicas.targets,
+    replicas,
   )
   const programs: PodProgram[] = []
   try {

@@ -7,7 +7,7 @@ import { statefulSets } from '../../../lib/api/apps/stateful-set.ts'
 import { labelSelectorFrom, matchesLabels, parseLabelSelector } from '../../../lib/api/meta/selector.ts'
 import type { DaemonSet, Deployment, Pod, StatefulSet } from '../../../lib/api/persisted.ts'
 import { formatMicroTime } from '../../../lib/platform/clock.ts'
-import type { ApplicationSite } from './site.ts'
+import { type ApplicationSite, ownAmong } from './site.ts'
 
 export interface AppWorkload {
   /** As kubectl spells it, such as `statefulset/db`. */
@@ -24,7 +24,7 @@ export interface AppWorkload {
   restart(): Promise<unknown>
 }
 
-/** All workloads of the namespace. */
+/** The workloads of the namespace, except those of others on a shared cluster. */
 export async function workloadsAt(site: ApplicationSite): Promise<readonly AppWorkload[]> {
   const { internals, namespace, selector } = site
   const clients = {
@@ -39,14 +39,14 @@ export async function workloadsAt(site: ApplicationSite): Promise<readonly AppWo
   ): AppWorkload => {
     const { metadata, spec, status } = object
     const name = `${kind}/${metadata.name}`
-    const isObserved = (status?.observedGeneration ?? 0) >= (metadata.generation ?? 0)
+    const isObserved = (status.observedGeneration ?? 0) >= (metadata.generation ?? 0)
     return {
       name,
-      isSelected: matchesLabels(parseLabelSelector(selector), spec?.template.metadata?.labels),
+      isSelected: matchesLabels(parseLabelSelector(selector), spec.template.metadata?.labels),
       wantedCount: counts.wanted,
       pending: isObserved ? pendingOf(name, counts) : `the controller has not seen the change of ${name}`,
       manualUpdate: counts.manualUpdate,
-      owns: (pod) => matchesLabels(labelSelectorFrom(spec?.selector), pod.metadata.labels),
+      owns: (pod) => matchesLabels(labelSelectorFrom(spec.selector), pod.metadata.labels),
       restart: () => {
         const annotations = {
           'kubectl.kubernetes.io/restartedAt': formatMicroTime(internals.platform.clock.wallMs()),
@@ -59,14 +59,15 @@ export async function workloadsAt(site: ApplicationSite): Promise<readonly AppWo
       },
     }
   }
+  const own = {
+    deployments: await ownAmong(site, (await clients.deployment.list()).items),
+    statefulSets: await ownAmong(site, (await clients.statefulset.list()).items),
+    daemonSets: await ownAmong(site, (await clients.daemonset.list()).items),
+  }
   return [
-    ...(await clients.deployment.list()).items.map((one) =>
-      describe('deployment', one, deploymentCounts(one)),
-    ),
-    ...(await clients.statefulset.list()).items.map((one) =>
-      describe('statefulset', one, statefulSetCounts(one)),
-    ),
-    ...(await clients.daemonset.list()).items.map((one) => describe('daemonset', one, daemonSetCounts(one))),
+    ...own.deployments.map((one) => describe('deployment', one, deploymentCounts(one))),
+    ...own.statefulSets.map((one) => describe('statefulset', one, statefulSetCounts(one))),
+    ...own.daemonSets.map((one) => describe('daemonset', one, daemonSetCounts(one))),
   ]
 }
 
@@ -82,33 +83,33 @@ const onDelete = 'its update strategy is OnDelete'
 
 function deploymentCounts({ spec, status }: Deployment): Counts {
   return {
-    wanted: spec?.replicas ?? 1,
-    existing: status?.replicas,
-    updated: status?.updatedReplicas,
-    available: status?.availableReplicas,
-    manualUpdate: spec?.paused ? 'it is paused' : undefined,
+    wanted: spec.replicas ?? 1,
+    existing: status.replicas,
+    updated: status.updatedReplicas,
+    available: status.availableReplicas,
+    manualUpdate: spec.paused ? 'it is paused' : undefined,
   }
 }
 
 function statefulSetCounts({ spec, status }: StatefulSet): Counts {
-  const partition = spec?.updateStrategy?.rollingUpdate?.partition ?? 0
+  const partition = spec.updateStrategy?.rollingUpdate?.partition ?? 0
   const partitioned = partition > 0 ? `its rolling update has the partition ${partition}` : undefined
   return {
-    wanted: spec?.replicas ?? 1,
-    existing: status?.replicas,
-    updated: status?.updatedReplicas,
-    available: status?.availableReplicas,
-    manualUpdate: spec?.updateStrategy?.type === 'OnDelete' ? onDelete : partitioned,
+    wanted: spec.replicas ?? 1,
+    existing: status.replicas,
+    updated: status.updatedReplicas,
+    available: status.availableReplicas,
+    manualUpdate: spec.updateStrategy?.type === 'OnDelete' ? onDelete : partitioned,
   }
 }
 
 function daemonSetCounts({ spec, status }: DaemonSet): Counts {
   return {
-    wanted: status?.desiredNumberScheduled ?? 0,
-    existing: status?.currentNumberScheduled,
-    updated: status?.updatedNumberScheduled,
-    available: status?.numberAvailable,
-    manualUpdate: spec?.updateStrategy?.type === 'OnDelete' ? onDelete : undefined,
+    wanted: status.desiredNumberScheduled ?? 0,
+    existing: status.currentNumberScheduled,
+    updated: status.updatedNumberScheduled,
+    available: status.numberAvailable,
+    manualUpdate: spec.updateStrategy?.type === 'OnDelete' ? onDelete : undefined,
   }
 }
 

@@ -11,7 +11,7 @@ const marks = { held: '✓', violated: '✗', unknown: '?' } as const
 const nameWidth = 210
 const plotWidth = 1000
 const axisHeight = 22
-const podHeight = 50
+const podHeight = 58
 const clientHeight = 22
 /** The chart begins a little before its step, to show the state that the step met. */
 const leadShare = 0.05
@@ -88,7 +88,7 @@ function Chart({ step }: { readonly step: StepChart }): VNode {
         </g>
       ))}
       {step.pods.map((pod, index) => (
-        <PodRow pod={pod} step={step} scale={scale} y={axisHeight + index * podHeight + 26} />
+        <PodRow pod={pod} step={step} scale={scale} y={axisHeight + index * podHeight + 22} />
       ))}
       {step.clients.map((client, index) => (
         <ClientRow client={client} scale={scale} y={clientsY + index * clientHeight + clientHeight / 2} />
@@ -139,7 +139,7 @@ function PodRow(props: {
           ),
       )}
       {pod.primary.map((span) => (
-        <Bar scale={scale} span={closed(span)} y={y - 15} height={11} class="primary" labels={['primary']} />
+        <Bar scale={scale} span={closed(span)} y={y + 22} height={12} class="primary" labels={['primary']} />
       ))}
       <Moments pod={pod} scale={scale} y={y} />
     </g>

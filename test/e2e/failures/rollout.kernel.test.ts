@@ -139,7 +139,7 @@ await t.test(
       result: 'violated',
       steps: [
         { name: 'delete secondary (db-1)', result: 'held' },
-        { name: 'delete primary (db-0)', result: 'violated' },
+        { name: 'delete primary (db-0)', result: 'violated', causes: [{ name: 'no-claim' }] },
         { result: 'held' },
       ],
     })
