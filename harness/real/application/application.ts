@@ -87,43 +87,12 @@ const optionNames = [
 
 /** Resolves when all replicas are ready, and have settled. @throws Error that says why they have not */
 export async function deploy(cluster: Cluster, options: DeployOptions): Promise<Application> {
-  const internals = clusterInternals.get(cluster)
-  if (internals === undefined) throw new RangeError('deploy expects the cluster of startCluster()')
-  requireDeployOptions(options)
-  const { selector = defaultSelector, manifests = [], namespace = 'default', primary, settled } = options
-  const belongings =
-    internals.cleanups && hasContent(options) ? new Belongings(cluster, internals, namespace) : undefined
-  const site: CheckedSite = {
-    belongings,
-    cluster,
-    internals,
-    namespace,
-    selector: options.selector === undefined ? selector : `${selector},!${clientKey}`,
-    primary,
-    settled,
-    replicas: () => replicas.findPods().then(() => replicas.current),
-  }
-  const installation = new Installation(site, options)
-  const install = (): Promise<void> => installation.install(options)
-  const replicas = await Replicas.deploy({
-    ...options,
-    cluster,
-    selector,
-    manifests,
-    namespace,
-    belongings,
-    install,
-  })
+  const parts = await installReplicas(cluster, options)
+  const { site, replicas } = parts
   const untilReady = async (): Promise<void> => {
-    if (primary ?? settled) await untilSettled(site, options.onProgress)
+    if (site.primary ?? site.settled) await untilSettled(site, options.onProgress)
   }
   await untilReady()
-  const parts = {
-    site,
-    replicas,
-    disruptions: new Disruptions(site, installation),
-    acknowledged: new Set<string>(),
-  }
   const inheritance = replicas.renewsData
     ? 'this test began with new pods and claims; whatever you have prepared after deploy belongs in its option setup'
     : 'this test began with the data of the earlier tests; with the option setup of deploy, each gets new claims'
@@ -151,11 +120,45 @@ export async function deploy(cluster: Cluster, options: DeployOptions): Promise<
       if (state === 'used') await reset()
       state = 'used'
       const current = isSchedule(plan) ? plan.map((fault) => withCurrentTargets(fault, replicas)) : plan
-      const title = client.title ?? options.selector ?? namespace
+      const title = client.title ?? options.selector ?? site.namespace
       if (isPlain && isSchedule(current)) return testSchedule(application, current, { ...client, title })
       return testInSteps(application, current, { ...client, title })
     },
   }
+}
+
+async function installReplicas(
+  cluster: Cluster,
+  options: DeployOptions,
+): Promise<Omit<TestedApplication, 'advice'>> {
+  const internals = clusterInternals.get(cluster)
+  if (internals === undefined) throw new RangeError('deploy expects the cluster of startCluster()')
+  requireDeployOptions(options)
+  const { selector = defaultSelector, manifests = [], namespace = 'default', primary, settled } = options
+  const belongings =
+    internals.cleanups && hasContent(options) ? new Belongings(cluster, internals, namespace) : undefined
+  const site: CheckedSite = {
+    belongings,
+    cluster,
+    internals,
+    namespace,
+    selector: options.selector === undefined ? selector : `${selector},!${clientKey}`,
+    primary,
+    settled,
+    replicas: () => replicas.findPods().then(() => replicas.current),
+  }
+  const installation = new Installation(site, options)
+  const install = (): Promise<void> => installation.install(options)
+  const replicas = await Replicas.deploy({
+    ...options,
+    cluster,
+    selector,
+    manifests,
+    namespace,
+    belongings,
+    install,
+  })
+  return { site, replicas, disruptions: new Disruptions(site, installation), acknowledged: new Set() }
 }
 
 async function testSchedule(

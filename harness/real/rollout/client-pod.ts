@@ -90,9 +90,9 @@ async function chooseNode(site: ApplicationSite): Promise<string> {
   const replicas = await podsAt(site)
   const usable = items.filter(
     ({ metadata, status }) =>
-      isConditionTrue(status?.conditions, 'Ready') && !metadata.name.startsWith('fake-'),
+      isConditionTrue(status.conditions, 'Ready') && !metadata.name.startsWith('fake-'),
   )
-  const reserved = usable.find(({ spec }) => spec?.taints?.some(({ key }) => key === clientKey))
+  const reserved = usable.find(({ spec }) => spec.taints?.some(({ key }) => key === clientKey))
   const countOn = (name: string): number => replicas.filter(({ spec }) => spec.nodeName === name).length
   const names = usable.map(({ metadata }) => metadata.name).reverse()
   const name = reserved?.metadata.name ?? names.sort((a, b) => countOn(a) - countOn(b))[0]

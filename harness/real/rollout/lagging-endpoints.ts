@@ -17,7 +17,7 @@ export async function setEndpointLag(site: ApplicationSite, lagMs: number): Prom
   const wanted = lagMs > 0 ? `${lagMs}ms` : undefined
   for (const { metadata, spec } of await ownAmong(site, items)) {
     const isOwn =
-      spec?.selector &&
+      spec.selector &&
       pods.some((pod) => matchesLabels(selectorFromLabels(spec.selector), pod.metadata.labels))
     if (!isOwn || metadata.annotations?.[endpointLagAnnotation] === wanted) continue
     const patch = { metadata: { annotations: { [endpointLagAnnotation]: wanted ?? null } } }

@@ -80,7 +80,7 @@ export class PodLives {
       hasReadinessProbe: containers.some(({ readinessProbe }) => readinessProbe),
       hasClaim: pod.spec.volumes?.some(({ persistentVolumeClaim }) => persistentVolumeClaim) ?? false,
       hasPreStop: containers.some(({ lifecycle }) => lifecycle?.preStop),
-      graceMs: 1000 * (pod.spec.terminationGracePeriodSeconds ?? 30),
+      graceMs: 1000 * pod.spec.terminationGracePeriodSeconds,
       ready: [],
       endpoints: [],
       primary: [],

@@ -42,7 +42,7 @@ export async function workloadsAt(site: ApplicationSite): Promise<readonly AppWo
     const isObserved = (status.observedGeneration ?? 0) >= (metadata.generation ?? 0)
     return {
       name,
-      isSelected: matchesLabels(parseLabelSelector(selector), spec.template.metadata?.labels),
+      isSelected: matchesLabels(parseLabelSelector(selector), spec.template.metadata.labels),
       wantedCount: counts.wanted,
       pending: isObserved ? pendingOf(name, counts) : `the controller has not seen the change of ${name}`,
       manualUpdate: counts.manualUpdate,
@@ -83,7 +83,7 @@ const onDelete = 'its update strategy is OnDelete'
 
 function deploymentCounts({ spec, status }: Deployment): Counts {
   return {
-    wanted: spec.replicas ?? 1,
+    wanted: spec.replicas,
     existing: status.replicas,
     updated: status.updatedReplicas,
     available: status.availableReplicas,
@@ -92,14 +92,14 @@ function deploymentCounts({ spec, status }: Deployment): Counts {
 }
 
 function statefulSetCounts({ spec, status }: StatefulSet): Counts {
-  const partition = spec.updateStrategy?.rollingUpdate?.partition ?? 0
+  const partition = spec.updateStrategy.rollingUpdate?.partition ?? 0
   const partitioned = partition > 0 ? `its rolling update has the partition ${partition}` : undefined
   return {
-    wanted: spec.replicas ?? 1,
+    wanted: spec.replicas,
     existing: status.replicas,
     updated: status.updatedReplicas,
     available: status.availableReplicas,
-    manualUpdate: spec.updateStrategy?.type === 'OnDelete' ? onDelete : partitioned,
+    manualUpdate: spec.updateStrategy.type === 'OnDelete' ? onDelete : partitioned,
   }
 }
 
@@ -109,7 +109,7 @@ function daemonSetCounts({ spec, status }: DaemonSet): Counts {
     existing: status.currentNumberScheduled,
     updated: status.updatedNumberScheduled,
     available: status.numberAvailable,
-    manualUpdate: spec.updateStrategy?.type === 'OnDelete' ? onDelete : undefined,
+    manualUpdate: spec.updateStrategy.type === 'OnDelete' ? onDelete : undefined,
   }
 }
 

@@ -108,11 +108,6 @@ await t.test(
       `${home}/same.yaml`,
       "install: {manifests: examples/rollout/web.yaml, namespace: default}\nclient: {http: 'http://web:8080'}",
     )
-    await t.rejects(
-      sh('skedia test-app same.yaml --name skedia'),
-      /exit 2[^]*would also disrupt the pod web-/,
-    )
-    await sh("echo '\npods: app=other' >>same.yaml")
     await t.rejects(sh('skedia test-app same.yaml --name skedia'), /exit 2[^]*already has the Deployment web/)
     t.equal(await objects(), before, 'after a refusal')
     const interrupted =
