@@ -107,7 +107,10 @@ const eventsPerInstantMax = 200_000
 const disturbanceUs = 90_000_000
 /** How long the loop stays awake after a change, so that the store's members and clients finish a write. */
 const settleUs = 150_000
-/** How long requests keep the loop awake. A slower server is stuck on a fault that heartbeats do not cure. */
+/**
+ * The longest time for which requests in flight disable time skipping. A server that takes longer is stuck on
+ * a fault that heartbeats do not cure.
+ */
 const servingUs = 1_000_000
 /** A polling timer runs for this long after a change, and for two more periods; see `pollingClock`. */
 const pollingUs = 60_000_000
@@ -134,7 +137,7 @@ export class EventLoop {
   #skippedUs = 0
   #awakeUntilUs = 0
   #changedUs = 0
-  /** Since when a request has been in flight without a break. */
+  /** The time since which at least one request has always been in flight. */
   #servingSinceUs = 0
   #sequence = 0
   #eventCount = 0
@@ -202,7 +205,8 @@ export class EventLoop {
   }
 
   /**
-   * Something has happened that failure detectors may have to notice. No time is skipped until they could.
+   * Reports an event that failure detectors may have to notice. Time skipping is disabled until the slowest
+   * detector could have noticed it.
    */
   noteDisturbance(): void {
     this.noteChange()
@@ -223,7 +227,8 @@ export class EventLoop {
   }
 
   /**
-   * Stays awake for a while unless `response` settles, because a server may need heartbeats to produce it.
+   * Disables time skipping while this request is in flight, up to a limit, because a server may need
+   * heartbeats to produce the response.
    */
   noteRequest(response: Promise<unknown>): void {
     const end = (): void => {
