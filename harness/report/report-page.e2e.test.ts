@@ -160,9 +160,16 @@ t.test("an application's page has every lost write, and its logs stay text", { t
   await history.read(async () => stored)
   const run = history.result()
   const line = { type: 'log', process: 'pod/db', atMs: 1, text: markupValue } as const
-  await open('application', { ...run, record: { events: [line, ...(run.record?.events ?? [])] } })
+  const crashes = [{ pod: 'pod/db', container: 'db', exitCode: 1, count: 1, lastLines: [markupValue] }]
+  const application = run.application && { ...run.application, crashes }
+  await open('application', {
+    ...run,
+    ...(application && { application }),
+    record: { events: [line, ...(run.record?.events ?? [])] },
+  })
   t.match(await texts('#losses summary'), [/^b lost (\d+) of \1 /, /^c lost/])
   t.equal(await page.locator('.call.call-lost').count(), lost.length)
+  t.same(await texts('#findings #crashes pre'), [`  │ ${markupValue}`])
   t.match(await page.textContent('#coverage'), /before faults.*kill pod\/db.*cannot reveal/)
   t.match(await page.textContent('.steps'), /Event of pod\/db.*Fault: kill.*exited with code 137/)
   await page.getByRole('searchbox').fill('<IMG')

@@ -1,7 +1,7 @@
 /**
  * A run holds only if it has tested what it says: the whole fault, all of the data, and the current revision.
  */
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import fc from 'fast-check'
 import t from 'tap'
@@ -16,6 +16,7 @@ import {
 } from '../../../cli/exports/testing.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { counted } from '../../../lib/trace/wording.ts'
+import { stepsText } from '../../report/run-trace.ts'
 import { replayRun } from '../../sim/run/replay.ts'
 
 const cluster = await startCluster({
@@ -169,6 +170,21 @@ for (const [at, [kind, strategy]] of strategies.entries())
     )
   })
 
+t.test('deploy replaces outdated pods also if their number falls', async (t) => {
+  for (const [replicas, setting] of [
+    [4, 'old'],
+    [2, 'new'],
+  ] as const)
+    await deploy(cluster, {
+      selector: 'app=fewer',
+      manifests: [workload('StatefulSet', 'fewer', { ...onDelete, replicas }, setting)],
+    })
+  t.same(
+    (await podsOf('fewer')).map(({ spec }) => spec?.containers[0]?.env?.[0]?.value),
+    ['new', 'new'],
+  )
+})
+
 t.test('deploy refuses a rollout that cannot reach every pod, and accepts it after the advice', async (t) => {
   const deployWith = (partition: number, setting: string) =>
     deploy(cluster, {
@@ -286,5 +302,13 @@ t.test(
       /did not recover.*next restart would come after.*db of pod\/db-1 exited with code 3.*│ unknown command SAED/s,
     )
     t.notMatch(text, /of pod\/db-0 exited/, 'the kill of a fault is no crash')
+    t.match(
+      readFileSync(`${run.directory}/report.html`, 'utf8'),
+      /"crashes":\[\["The container db of pod\/db-1/,
+    )
+    const start = { type: 'log', process: 'pod/db-0', atMs: 0, text: 'a line of the start' } as const
+    const logged = { ...run, record: { events: [start, ...(run.record?.events ?? [])] } }
+    t.notMatch(stepsText(logged, 'conflicting'), start.text)
+    t.match(stepsText(logged, 'all'), start.text)
   },
 )

@@ -10,7 +10,7 @@ import { byName } from '../../../lib/trace/wording.ts'
 import { type ApplicationSite, ownAmong } from '../rollout/site.ts'
 import { podTarget } from './pod-observer.ts'
 import { changedSettingOf, type PodSettings, readPodSettings } from './pod-settings.ts'
-import { findOutdatedPods, type OutdatedPod } from './revisions.ts'
+import { areComplete, findOutdatedPods, type OutdatedPod } from './revisions.ts'
 import { until } from './waiting.ts'
 
 export interface PodSelection extends Pick<ApplicationSite, 'belongings'> {
@@ -54,7 +54,6 @@ export async function updatePods(selection: PodSelection, before?: PodsBefore): 
   const count = left.length
   const blocked = left.find(({ obstacle }) => obstacle)
   if (blocked) throw new Error(`cannot test ${selector}: ${describe(blocked)}; ${blocked.obstacle}`)
-  let fullCount = 0
   while (left.length > 0) {
     const formerCount = left.length
     const graceMs = 1000 * Math.max(...left.map(({ pod }) => pod.spec?.terminationGracePeriodSeconds ?? 0))
@@ -64,9 +63,8 @@ export async function updatePods(selection: PodSelection, before?: PodsBefore): 
       what,
       async () => {
         const { all, outdated } = await survey()
-        fullCount = Math.max(fullCount, all.length)
         if (outdated.length < formerCount) return outdated
-        await deleteNext(selection, outdated, all.length >= fullCount ? all : undefined)
+        await deleteNext(selection, outdated, (await areComplete(cluster.client, all)) ? all : undefined)
         throw new Error(outdated.map(describe).join('; '))
       },
       { timeoutMs },

@@ -42,6 +42,22 @@ export async function findOutdatedPods(
   return outdated
 }
 
+/** Whether each controller of these pods has as many of them as it wants. */
+export async function areComplete(client: Client, pods: readonly Pod[]): Promise<boolean> {
+  const namespace = pods[0]?.metadata.namespace
+  const sets = [
+    ...(await client.resource(statefulSets, namespace).list()).items,
+    ...(await client.resource(replicaSets, namespace).list()).items,
+  ]
+  const daemons = (await client.resource(daemonSets, namespace).list()).items
+  const wanted = new Map([
+    ...sets.map(({ metadata, spec }) => [metadata.uid, spec?.replicas] as const),
+    ...daemons.map(({ metadata, status }) => [metadata.uid, status?.desiredNumberScheduled] as const),
+  ])
+  const owners = pods.map((pod) => controllerOf(pod)?.uid)
+  return owners.every((uid) => owners.filter((other) => other === uid).length >= (wanted.get(uid) ?? 0))
+}
+
 /** What these pods run, each combination of revision and images once. */
 export function revisionsOf(pods: readonly Pod[]): readonly TestedRevision[] {
   const revisions = new Map<string, TestedRevision>()
