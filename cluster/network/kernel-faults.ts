@@ -23,8 +23,6 @@ import { hasHarm } from '../../lib/faults/fault.ts'
 import { PodRefused } from '../../lib/faults/refusal.ts'
 import type { FaultWatch } from '../../lib/faults/witness.ts'
 import { sleep } from '../../lib/platform/clock.ts'
-import type { StoredContainer } from '../../kubelet/runtime/oci/container-directory.ts'
-import { writeHeldPods } from '../../kubelet/state/held-pods.ts'
 import { unreachable } from '../../lib/platform/assert.ts'
 import {
   cpuTicksOf,
@@ -32,7 +30,9 @@ import {
   readStoredPods,
   recordPowerLoss,
   signalPods,
+  type StoredContainer,
   type StoredPod,
+  writeHeldPods,
 } from '../../kubelet/state/stored-pods.ts'
 import { mountInfoPath, unmountUnder } from '../../lib/platform/host/mounts.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'

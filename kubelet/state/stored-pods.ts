@@ -14,6 +14,9 @@ import {
 import { isShimAlive } from '../runtime/oci/shim-process.ts'
 import { readState } from './state-files.ts'
 
+export type { StoredContainer }
+export { writeHeldPods } from './held-pods.ts'
+
 type Host = Pick<Platform, 'clock' | 'files' | 'processes'>
 
 export interface StoredPod {
