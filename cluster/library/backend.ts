@@ -60,6 +60,8 @@ export interface Backend {
    * Only for a cluster that outlives `close`. That calls them, the last first, while `client` still works.
    */
   readonly cleanups?: Set<() => Promise<void>>
+  /** Only in `sim`: the new cluster is Ready, so idle time may be skipped from now on. */
+  noteReady?(): void
   sleep(durationMs: number): Promise<void>
   close(): Promise<void>
 }

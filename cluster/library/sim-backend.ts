@@ -68,6 +68,10 @@ export function startSimBackend(settings: Settings): Backend {
       interrupt()
       return backend.sleep(durationMs).finally(() => longSleeps.delete(sleep))
     },
+    noteReady: () => {
+      // A snapshot may have nodes and Leases whose owners are gone, which failure detectors must find.
+      if (settings.from === undefined) world.loop.noteStarted()
+    },
     stepClock: (offsetMs) => cluster.stepClock(offsetMs),
     kubeconfig: refuseKubeconfig,
     kubeconfigPath: refuseKubeconfig,

@@ -35,6 +35,7 @@ export async function openCluster(settings: Settings): Promise<{ cluster: Cluste
       const ready = items.filter(({ status }) => isConditionTrue(status?.conditions, 'Ready'))
       return ready.length >= settings.nodes
     })
+    backend.noteReady?.()
     await cluster.apply(...objects)
     return { cluster, backend }
   } catch (error) {

@@ -156,6 +156,31 @@ t.test(
   },
 )
 
+t.test('a new cluster skips time as soon as it is Ready, and a fault still gets its 90 s', async (t) => {
+  for (const layout of [{}, { machines: 3 }] as const) {
+    await using cluster = await startCluster({ isolation: 'sim', ...layout })
+    // The Lease is renewed twice a second while heartbeats run.
+    const renewals = { count: 0 }
+    await cluster.runController('renewals', async ({ informer }) => {
+      const leases = await informer(resources.leases)
+      leases.onChange({
+        update: (_, { metadata }) => {
+          if (metadata.name === 'kube-scheduler') renewals.count += 1
+        },
+      })
+    })
+    await cluster.apply(pod('early'))
+    await cluster.sleep(5 * minuteMs)
+    const { status } = await cluster.client.resource(resources.pods, 'default').get('early')
+    t.match(status, { phase: 'Running', startTime: /T00:00:0/ }, 'a pod does not wait for a heartbeat')
+    t.ok(renewals.count > 20 && renewals.count < 40, `${renewals.count} renewals after the start`)
+    renewals.count = 0
+    await cluster.faults.kill('m1')
+    await cluster.sleep(5 * minuteMs)
+    t.ok(renewals.count > 180, `${renewals.count} renewals after a fault`)
+  }
+})
+
 t.test('a call that is made during a long sleep does not wait for its end', async (t) => {
   await using cluster = await startCluster({ isolation: 'sim', members: 1 })
   await cluster.runController('caller', async ({ sleep }) => {

@@ -105,6 +105,8 @@ const eventsPerInstantMax = 200_000
  * How long the loop stays awake after a disturbance. The slowest failure detector gives a new node a minute.
  */
 const disturbanceUs = 90_000_000
+/** How long the loop stays awake after a start without faults, so that the standbys finish starting. */
+const afterStartUs = 1_000_000
 /** How long the loop stays awake after a change, so that the store's members and clients finish a write. */
 const settleUs = 150_000
 /**
@@ -213,6 +215,14 @@ export class EventLoop {
     this.#awakeUntilUs = this.#nowUs + disturbanceUs
     // Forget the requests in flight. If their server has died or been paused, they never end.
     this.#requests.clear()
+  }
+
+  /**
+   * All processes have started, and there has been no fault. Their starts count as disturbances, but leave
+   * nothing for a failure detector to find.
+   */
+  noteStarted(): void {
+    this.#awakeUntilUs = Math.min(this.#awakeUntilUs, this.#nowUs + afterStartUs)
   }
 
   /** Something has happened that polling loops may have to notice. They resume at their next regular time. */
