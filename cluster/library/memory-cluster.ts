@@ -38,6 +38,7 @@ const peerPort = 2380
 const connectTimeoutMs = 3000
 const kubeletPort = 10_250
 const restartDelayMs = 300
+const shortLog = { snapshotEntries: 500, catchUpEntries: 500 }
 
 /** A component, with what only some kinds can say about themselves. */
 type Started = Component & { isReady?(): boolean; isLeading?(): boolean }
@@ -56,6 +57,8 @@ interface Program {
 }
 
 export interface MemoryHooks {
+  /** Compacts the log and the store's history early, so that a long run needs little memory. */
+  readonly hasShortHistory?: boolean
   /** Can give apiservers access to the real network. */
   readonly apiserverNetwork?: (inner: Network) => Network
   readonly memberNetwork?: (process: SimProcess) => Network
@@ -132,7 +135,7 @@ export class MemoryCluster {
         const network = hooks.apiserverNetwork?.(platform.network) ?? platform.network
         this.#lastApiserver = await components.startSimApiserver(
           { ...platform, network },
-          { name, store, features },
+          { name, store, features, ...(hooks.hasShortHistory && { compactionIntervalMs: 30_000 }) },
           keyName,
         )
         return this.#lastApiserver
@@ -374,6 +377,8 @@ export class MemoryCluster {
     const running = this.#processes.get(name)
     if (running === undefined) return
     this.#processes.delete(name)
+    this.#components.delete(running)
+    this.#members.delete(running)
     this.#world.kill(running)
     this.#programs.get(name)?.backend?.kill()
   }
@@ -424,7 +429,7 @@ export class MemoryCluster {
         peerTls: undefined,
         backend,
         // WAL segments are preallocated, and here they use memory.
-        raftTuning: { walSegmentBytes: 256 * 1024 },
+        raftTuning: { walSegmentBytes: 256 * 1024, ...(this.#hooks.hasShortHistory && shortLog) },
       })
       this.#members.set(process, member)
       return member

@@ -14,6 +14,8 @@ setFlagsFromString('--expose-gc')
 const collectGarbage: () => void = runInNewContext('gc')
 
 function usedMiB(): number {
+  // Array buffers are freed one collection later than their objects.
+  collectGarbage()
   collectGarbage()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return Math.round((heapUsed + arrayBuffers) / 2 ** 20)

@@ -62,7 +62,8 @@ export class Session {
     world.recorder = this.#records
     this.#world = world
     this.#faults = new InjectedFaults(world, () => this.#cluster)
-    this.#cluster = new MemoryCluster(world, settingsOf({ isolation: 'sim', machines }), this.#faults.hooks())
+    const hooks = { ...this.#faults.hooks(), hasShortHistory: true }
+    this.#cluster = new MemoryCluster(world, settingsOf({ isolation: 'sim', machines }), hooks)
     this.#records.showMachines(this.#cluster.faults.layout)
     this.#observed = new SimulatedCluster(this.#cluster, machines)
     this.#journey = new Journey(this.#cluster)

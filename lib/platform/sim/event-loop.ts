@@ -78,6 +78,10 @@ class EventHeap {
     return first
   }
 
+  removeAllOf(owner: EventOwner): void {
+    for (const event of this.#items.splice(0)) if (event.owner !== owner) this.push(event)
+  }
+
   #sink(event: ScheduledEvent): void {
     const items = this.#items
     let index = 0
@@ -254,6 +258,14 @@ export class EventLoop {
     const held = this.#held.get(owner) ?? []
     this.#held.delete(owner)
     for (const event of held) this.#heap.push(event)
+  }
+
+  /** Drops the events of a dead owner now. A distant timer would keep all its memory until it is due. */
+  forget(owner: EventOwner): void {
+    this.#heap.removeAllOf(owner)
+    this.#livenessHeap.removeAllOf(owner)
+    this.#held.delete(owner)
+    for (const event of this.#parked) if (event.owner === owner) this.#parked.delete(event)
   }
 
   /** Calls `observer` after each event and the promises that it settled. */

@@ -159,6 +159,7 @@ export class SimWorld {
     process.isAlive = false
     this.#processes.delete(process)
     this.network.ownerDied(process)
+    this.loop.forget(process)
     this.#noteStatus(process, 'killed')
     this.#noteFault(`kill ${process.name}`)
   }
@@ -170,6 +171,7 @@ export class SimWorld {
       process.isAlive = false
       this.#processes.delete(process)
       this.network.ownerVanished(process)
+      this.loop.forget(process)
       this.#noteStatus(process, 'killed')
     }
     machine.disk.crash()
