@@ -38,6 +38,8 @@ export function ownerReferencesPermissionEnforcement(parts: OwnerParts): Admissi
 }
 
 async function validate({ authorizer, findResource }: OwnerParts, attributes: Attributes): Promise<void> {
+  // The object of an exec, a proxy or a call of a storage driver holds options, and has no metadata.
+  if (attributes.operation === 'CONNECT') return
   const { kind, subresource, namespace, name, user, object, oldObject } = attributes
   const owners = object?.metadata.ownerReferences ?? []
   const before = oldObject?.metadata.ownerReferences ?? []
