@@ -351,3 +351,25 @@ export function hasNoOtherClient(context: ControllerContext, pod: Pod): unknown 
     context.client.resource(pods).delete('a'),
   ]
 }
+
+t.test('long reconciles that make progress get no further workers', async (t) => {
+  const started = new Set<string>()
+  const { world, api } = await setUp((setup) =>
+    setup.reconcileEach(configMaps, {
+      name: 'maps',
+      reconcile: async (context, { metadata }) => {
+        started.add(metadata.name)
+        for (;;) {
+          await context.create(secrets, {
+            ...secretOf(''),
+            metadata: { namespace: 'default', generateName: 's' },
+          })
+          await sleep(context.platform.clock, 400, context.signal)
+        }
+      },
+    }),
+  )
+  for (let index = 0; index < 30; index += 1) api.set(configMaps, mapOf(`long-${index}`))
+  await world.run(5000)
+  t.equal(started.size, 5)
+})

@@ -24,6 +24,8 @@ export interface DeciderOptions {
   readonly environment: ControllerEnvironment
   readonly api: ApiClient
   readonly caches: ControllerCaches
+  /** Called whenever a reconcile has changed something, which shows that it does not hang. */
+  readonly onChange?: () => void
 }
 
 /**
@@ -56,6 +58,7 @@ export class Decider {
       state,
       snapshot: this.#snapshot,
       lostRaces: new Map(),
+      onChange: () => this.#options.onChange?.(),
       onCreate: (object, refusal) => {
         hasCreated ||= object.metadata.name !== undefined
         if (refusal) this.#wakeOnQuotaChange(state, object)

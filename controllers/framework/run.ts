@@ -48,6 +48,8 @@ export interface RunSeries {
   readonly snapshot: Snapshot
   /** By uid, how often a write has found another version of the object. */
   readonly lostRaces: Map<string, number>
+  /** Called after each irreversible write that has changed something. */
+  readonly onChange: () => void
   /** Receives each object whose creation is attempted, and then the error if the apiserver forbids it. */
   readonly onCreate: (object: ApiObject, refusal?: ApiError) => void
 }
@@ -176,6 +178,7 @@ export class ReconcileRun {
   }
 
   noteChange(): void {
+    this.#series.onChange()
     this.#expiresMs = Math.min(this.#expiresMs, this.#series.clock.monotonicMs() + confirmationMs)
   }
 

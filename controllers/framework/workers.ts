@@ -21,7 +21,9 @@ import { Reader } from './reads.ts'
 import type { KeyState } from './run.ts'
 
 const workersDefault = 5
-/** If every worker is busy and none finishes for this long, their number doubles, up to `workersMax`. */
+/**
+ * If every worker is busy and none makes progress for this long, their number doubles, up to `workersMax`.
+ */
 const hungMs = 1000
 const workersMax = 100
 /** A task with a shorter period polls for changes. One with a longer period waits for objects to age. */
@@ -49,11 +51,15 @@ export class QueueWorkers {
   readonly #usualCount: number
   #workerCount = 0
   #busyCount = 0
-  #finishedCount = 0
+  /** Counts the reconciles that have ended, and the changes that they have made. */
+  #progressCount = 0
   #isWatchingForHang = false
 
   constructor(options: LoopOptions, queue: WorkQueue, reconciler: KeyReconciler) {
-    this.#options = options
+    const onChange = (): void => {
+      this.#progressCount += 1
+    }
+    this.#options = { ...options, onChange }
     this.#queue = queue
     this.#reconciler = reconciler
     this.#limiter = new KeyRateLimiter(options.environment.platform.clock)
@@ -84,7 +90,7 @@ export class QueueWorkers {
       if (waitMs === 0) await this.#work(decider, key, signal)
       else this.#queue.addAfter(key, waitMs)
       this.#busyCount -= 1
-      this.#finishedCount += 1
+      this.#progressCount += 1
       this.#queue.done(key)
     } while (this.#workerCount - this.#busyCount <= this.#usualCount)
     this.#workerCount -= 1
@@ -96,12 +102,12 @@ export class QueueWorkers {
   #watchForHang(): void {
     if (this.#isWatchingForHang || this.#busyCount < this.#workerCount || this.#usualCount === 1) return
     const { environment, tasks } = this.#options
-    const finishedCount = this.#finishedCount
+    const progressCount = this.#progressCount
     this.#isWatchingForHang = true
     tasks.run(`${this.#reconciler.name} hang`, async (signal) => {
       await sleep(stretched(environment.platform.clock), hungMs, signal)
       this.#isWatchingForHang = false
-      const isHung = this.#finishedCount === finishedCount && this.#busyCount === this.#workerCount
+      const isHung = this.#progressCount === progressCount && this.#busyCount === this.#workerCount
       if (isHung) this.#addWorkers(Math.min(this.#workerCount, workersMax - this.#workerCount))
       if (this.#workerCount < workersMax) this.#watchForHang()
     })
