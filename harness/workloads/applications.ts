@@ -325,8 +325,18 @@ export const jobsWorkload: Workload = {
     const restarting = () => user.all(pods).filter(({ spec }) => spec.restartPolicy === 'OnFailure')
     const isOrphaning = () => user.all(jobs).some(({ metadata }) => metadata.finalizers?.includes('orphan'))
     while (restarting().length > 0 && isOrphaning()) await user.sleep(500)
+    // A Job that has finished does not end the pod either that a user creates for it afterwards.
+    const isLate = ({ ownerReferences, creationTimestamp = '' }: ApiObject['metadata']): boolean =>
+      user
+        .all(jobs)
+        .filter(({ metadata }) => ownerReferences?.some(({ uid }) => uid === metadata.uid))
+        .flatMap(({ status }) => status.conditions ?? [])
+        .some(
+          ({ type, lastTransitionTime = '' }) =>
+            ['Complete', 'Failed'].includes(type) && lastTransitionTime <= creationTimestamp,
+        )
     for (const { metadata } of restarting())
-      if (!metadata.ownerReferences?.length) await user.delete(pods, metadata.name)
+      if (!metadata.ownerReferences?.length || isLate(metadata)) await user.delete(pods, metadata.name)
   },
 }
 

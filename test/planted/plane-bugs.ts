@@ -101,6 +101,7 @@ export const planeBugs: readonly Patch[] = [
     file: 'controllers/garbage-collector/orphaning.ts',
     find: 'collector.kinds.catchUp(orphanPatience)',
     replace: 'Promise.resolve([])',
+    workload: 'ownership',
   },
   {
     name: 'the-collector-does-not-wait-for-discovered-kinds',

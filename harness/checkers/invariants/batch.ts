@@ -11,6 +11,7 @@ import { controllerOf, isControlledBy } from '../../../lib/api/meta/owner.ts'
 import { parseTime } from '../../../lib/api/meta/time.ts'
 import type { CronJob, Job, Pod } from '../../../lib/api/persisted.ts'
 import { keyOf } from '../../../lib/client/index.ts'
+import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import {
   countUids,
@@ -151,13 +152,21 @@ export const jobInvariant: Invariant = {
       (job) =>
         unless(
           (isFinished(job) || (job.spec.suspend && has(job, 'Suspended') && !isEnding(job))) &&
-            !podsOf(objects, job).some(isPodActive),
+            !podsOf(objects, job).some((pod) => isPodActive(pod) && !isLatecomer(objects, job, pod)),
           `is still running: ${JSON.stringify(job.status)}`,
         ),
     ) ??
     firstProblem(objects.list(pods), (pod) =>
       unless(!isPodTerminal(pod) || !pod.metadata.finalizers?.includes(tracking), 'is still tracked'),
     ),
+}
+
+/** Whether a user created the pod when its Job had finished. See "a finished Job ignores a new pod". */
+function isLatecomer(objects: ObjectLog, job: Job, pod: Pod): boolean {
+  const creation = objects.history(pods, keyOf(pod)).findLast(({ before }) => !before)
+  if (!creation?.causes.every(({ origin }) => origin.author === 'user')) return false
+  const [then] = objects.states(jobs, keyOf(job), creation.revision)
+  return then?.metadata.uid === job.metadata.uid && isFinished(then)
 }
 
 function expiryMs(job: Job): number {
