@@ -120,6 +120,11 @@ t.test(
 t.test('a brief starvation excuses only the failures that it overlaps', async (t) => {
   const brief = recordOf({}, { starved: [{ startMs: 20_000, endMs: 21_000 }] })
   t.equal(judge(brief, requests()), 'held')
+  const starved = Array.from({ length: 6 }, (_, at) => ({
+    startMs: 10_000 + 5_000 * at,
+    endMs: 11_000 + 5_000 * at,
+  }))
+  t.equal(judge(recordOf({}, { starved }), requests()), 'unknown', 'unless it recurs')
   t.equal(judge(brief, requests([20_200, 20_600])), 'unknown')
   t.equal(judge(brief, requests([5_000, 5_500])), 'violated failed-requests')
 })

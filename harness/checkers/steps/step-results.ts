@@ -2,7 +2,7 @@
  * What each step has cost the clients, and whether that is within its limits. Pure. The first row that
  * applies decides a step.
  *
- *     the machine was starved for a tenth of the step, or for 2 s at once      inconclusive
+ *     2 s of starvation, at once or as a tenth of the step                     inconclusive
  *     a limit is exceeded, also without the moments of starvation              violated
  *     the step has not ended                                                   violated
  *     a limit is exceeded only with those moments                              inconclusive
@@ -117,7 +117,8 @@ function resultOf(step: StepRecord, facts: StepFacts): StepResult {
   const seen = problems.map(({ message }) => message).join('; ')
   const starvation = `the machine was starved of CPU for ${duration(sum(starved.map(lengthMs)))}, so time cannot be judged${seen && ` (${seen})`}`
   const isSevere =
-    starvedMs > starvedShareMax * lengthMs(step) || starved.some((span) => lengthMs(span) >= stallMsMax)
+    starvedMs >= Math.max(stallMsMax, starvedShareMax * lengthMs(step)) ||
+    starved.some((span) => lengthMs(span) >= stallMsMax)
   if (isSevere || (problems.length > 0 && problemsOf(step, facts).length === 0))
     return { ...unknown(starvation), isStarved: true }
   if (problems.length > 0)
