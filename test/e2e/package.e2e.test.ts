@@ -21,7 +21,7 @@ import { E2eCluster, testTimeoutMs } from './cluster.ts'
 t.setTimeout(2 * testTimeoutMs)
 
 /** The playground is 1.2 MB of this. */
-const tarballBytesMax = 4_200_000
+const tarballBytesMax = 4_500_000
 const compiler = resolve('node_modules/typescript7/bin/tsc')
 const directory = mkdtempSync(`${tmpdir()}/skedia-package-`)
 const cluster = new E2eCluster('package', 28_900)

@@ -77,7 +77,7 @@ function dataWithoutClaim({ step, lost, stopped }: Evidence): StepCause | undefi
     return undefined
   return {
     name: 'no-claim',
-    evidence: `The step lost ${counted(earlier.length, 'write')} from before it began, and ${namesOf(stopped)} had no PersistentVolumeClaim.`,
+    evidence: `The step lost ${counted(earlier.length, 'write')} from before it began, and ${namesOf(stopped)} mounted no PersistentVolumeClaim.`,
     remedy: 'Keep the data in a claim. An emptyDir and the files of a container are deleted with their pod.',
   }
 }

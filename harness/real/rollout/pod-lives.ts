@@ -74,11 +74,14 @@ export class PodLives {
 
   #add(pod: Pod): void {
     const containers = pod.spec.containers
+    const mounted = containers.flatMap(({ volumeMounts = [] }) => volumeMounts.map(({ name }) => name))
     this.#lives.set(pod.metadata.uid, {
       name: pod.metadata.name,
       createdMs: this.#nowMs(),
       hasReadinessProbe: containers.some(({ readinessProbe }) => readinessProbe),
-      hasClaim: pod.spec.volumes?.some(({ persistentVolumeClaim }) => persistentVolumeClaim) ?? false,
+      hasClaim: (pod.spec.volumes ?? []).some(
+        ({ name, persistentVolumeClaim }) => persistentVolumeClaim && mounted.includes(name),
+      ),
       hasPreStop: containers.some(({ lifecycle }) => lifecycle?.preStop),
       graceMs: 1000 * pod.spec.terminationGracePeriodSeconds,
       ready: [],

@@ -86,11 +86,12 @@ await t.test('the broken example fails, and its page names the cause', limits, a
   )
 })
 
+await follow('Start a cluster for several attempts')
+
 await t.test(
   'the fixed example holds on a running cluster, and leaves only what was there',
   limits,
   async (t) => {
-    await follow('Start a cluster for several attempts')
     await sh(
       'kubectl create deployment web --image skedia.local/web:1; kubectl rollout status deployment/web',
     )
