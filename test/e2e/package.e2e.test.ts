@@ -9,6 +9,7 @@ import {
   rmSync,
   statSync,
   symlinkSync,
+  unlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -22,6 +23,8 @@ t.setTimeout(2 * testTimeoutMs)
 
 /** The playground is 1.2 MB of this. */
 const tarballBytesMax = 4_500_000
+/** The test's directory has links to these of the repository. */
+const linkedModules = ['tap', 'vitest', '@kubernetes', '@types', 'fast-check']
 const compiler = resolve('node_modules/typescript7/bin/tsc')
 const directory = mkdtempSync(`${tmpdir()}/skedia-package-`)
 const cluster = new E2eCluster('package', 28_900)
@@ -60,7 +63,7 @@ t.test('the package is packed and installed', async (t) => {
   )
   t.notOk(existsSync(`${directory}/node_modules/@clinic`), 'clinic is optional')
   // Jest brings the newest types of Node, and the package promises those of Node 20.
-  for (const name of ['tap', 'vitest', '@kubernetes', '@types', 'fast-check']) {
+  for (const name of linkedModules) {
     rmSync(`${directory}/node_modules/${name}`, { recursive: true, force: true })
     symlinkSync(resolve('node_modules', name), `${directory}/node_modules/${name}`)
   }
@@ -180,6 +183,8 @@ t.test('the type declarations are complete', async (t) => {
 t.test("skedia profile uses the project's own clinic", { ...nightly, timeout: testTimeoutMs }, async (t) => {
   const { peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'))
   const flame = `@clinic/flame@${peerDependencies['@clinic/flame']}`
+  // npm would follow the link of a scope, and prune the repository's own packages.
+  for (const name of linkedModules) unlinkSync(`${directory}/node_modules/${name}`)
   await run('npm', 'install', '--ignore-scripts', '--no-audit', '--no-fund', flame)
   await cluster.create('--minimal', '--runtime=fake')
   const cache = `${directory}/cache`
