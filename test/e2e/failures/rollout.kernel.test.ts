@@ -86,7 +86,9 @@ await t.test('the broken example fails, and its page names the cause', limits, a
   )
 })
 
-await follow('Start a cluster for several attempts')
+await t.test('a cluster starts for the remaining tests', limits, async (t) => {
+  t.match(await follow('Start a cluster for several attempts'), 'n1 n2 n3 n4 Ready')
+})
 
 await t.test(
   'the fixed example holds on a running cluster, and leaves only what was there',
