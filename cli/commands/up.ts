@@ -25,7 +25,7 @@ import { requireMachineLayout } from '../../cluster/options/shape.ts'
 import type { UpOptions } from '../../cluster/options/up-options.ts'
 import { type Address, formatAddress } from '../../lib/platform/network.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
-import { loadLevel } from '../../lib/platform/node/level-package.ts'
+import { requireLevel } from '../../lib/platform/node/level-package.ts'
 import { keepOwnedDirectory } from '../../lib/platform/node/owned-directories.ts'
 import { createTokenKey } from '../../lib/platform/node/token-key.ts'
 import { withInputFile } from '../../lib/platform/node/piped-input.ts'
@@ -245,7 +245,7 @@ async function runConfigured(shell: Shell, given: UpFlags): Promise<number> {
   const backup = await backupOf(shell, flags)
   if (flags.restore === undefined) requireMountedDisk(shell, createNodeFiles(), dir)
   // A store member would only log this failure, and be restarted until the timeout.
-  if (flags.etcdServers === undefined && !flags.background) loadLevel()
+  if (flags.etcdServers === undefined && !flags.background) requireLevel()
   // A user who starts the cluster of a killed test run does not want the next run to delete it.
   if (!flags.ephemeral && createNodeFiles().exists(clusterPaths(dir).clusterFile)) keepOwnedDirectory(dir)
   if (flags.detach)

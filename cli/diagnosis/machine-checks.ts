@@ -7,7 +7,7 @@ import { sudoCommand, sudoUserOf } from '../../cluster/host/sudo-user.ts'
 import { version } from '../../cluster/version.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { spaceAt } from '../../lib/platform/node/free-space.ts'
-import { levelBuildCommand, loadLevel } from '../../lib/platform/node/level-package.ts'
+import { levelBuildCommand, requireLevel } from '../../lib/platform/node/level-package.ts'
 import { raiseOpenFilesCommand } from '../../lib/platform/connections/open-files.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { renderTable } from '../output/table.ts'
@@ -65,7 +65,7 @@ export function renderFindings(findings: readonly Finding[]): string {
 /** Returns a finding only if LevelDB cannot be loaded, as on the few hosts that have no prebuilt binary. */
 function checkLevel(): readonly Finding[] {
   try {
-    loadLevel()
+    requireLevel()
     return []
   } catch (error) {
     return [{ check: 'LevelDB', result: 'broken', found: messageOf(error), fix: levelBuildCommand }]

@@ -1,9 +1,5 @@
-/**
- * Loads LevelDB's addon when it is first needed. Its package has binaries for only the common platforms, and
- * simulations and checks of histories must work on the others too.
- */
+/** Tests whether LevelDB's addon loads. Its package has binaries for only the common platforms. */
 import { createRequire } from 'node:module'
-import type { Level } from 'level'
 import { messageOf } from '../assert.ts'
 
 /** The command that builds the addon from source. It needs Python, make and a C++ compiler. */
@@ -17,9 +13,9 @@ export class LevelUnavailable extends Error {
 }
 
 /** @throws LevelUnavailable */
-export function loadLevel(): typeof Level {
+export function requireLevel(): void {
   try {
-    return createRequire(import.meta.url)('level').Level
+    createRequire(import.meta.url)('level')
   } catch (cause) {
     throw new LevelUnavailable(cause)
   }

@@ -14,11 +14,12 @@
  */
 import { fsync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs'
 import { mkdir, open, readdir } from 'node:fs/promises'
+import { createRequire } from 'node:module'
 import { promisify } from 'node:util'
+import type { Level } from 'level'
 import { codeOf, messageOf } from '../../../lib/platform/assert.ts'
 import type { Clock, Timer } from '../../../lib/platform/clock.ts'
 import { treePath } from '../../../lib/platform/host/tree-path.ts'
-import { loadLevel } from '../../../lib/platform/node/level-package.ts'
 import { BackendError } from '../../errors.ts'
 import { toKeyText } from '../../mvcc/key.ts'
 import { corruptRemedy } from '../../records/record-source.ts'
@@ -106,8 +107,9 @@ const levelOptions = {
 }
 
 function newHandle(path: string): Handle {
-  const Level = loadLevel()
-  const level: unknown = new Level<Uint8Array, Uint8Array>(path, {
+  // The addon is loaded only now, so that a store in memory works on a host that has no binary of it.
+  const Database: typeof Level = createRequire(import.meta.url)('level').Level
+  const level: unknown = new Database<Uint8Array, Uint8Array>(path, {
     keyEncoding: 'view',
     valueEncoding: 'view',
     ...levelOptions,
