@@ -263,6 +263,8 @@ function requestsAfterSignal({ stopped, record, take }: Evidence): StepCause | u
 
 /** The evidence is an episode of failed new connections that begins when the proxies add a new pod. */
 function readyTooEarly({ record, step, failures, take }: Evidence): StepCause | undefined {
+  // A database's writes also fail during a failover, which often begins when a new pod is ready.
+  if (record.pods.some(({ primary }) => primary.length > 0)) return undefined
   const episodes = record.pods
     .filter(({ createdMs }) => step.startMs <= createdMs && createdMs < step.endMs)
     .map((pod) => {
