@@ -63,7 +63,7 @@ export const barrierBugs: readonly Patch[] = [
     file: 'controllers/ttl-after-finished.ts',
     find: 'async function reconcile(context: ControllerContext, job: Job): Promise<ReconcileResult | void> {',
     replace: `async function reconcile(context, job) {
-      const kept = context.memory(Object)
+      const kept = (context.config[job.metadata.uid] ??= {})
       if (expiryMs(job) <= context.nowMs()) kept.job ??= { ...job, metadata: { ...job.metadata, resourceVersion: undefined } }
       job = kept.job ?? job`,
     workload: 'jobs',
