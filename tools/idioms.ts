@@ -26,6 +26,8 @@ function adviceFor(node: ts.Node, checker: ts.TypeChecker): string | undefined {
     return 'several values in one statement: write a statement for each'
   if (isNeedlessCondition(node, checker)) return 'every stored object has this field: remove the `?.` or `??`'
   if (!ts.isCallExpression(node)) return undefined
+  if (hasSharedTestOptions(node))
+    return "tap's --grep changes a test's options: pass a copy, as in { ...options }"
   if (ts.isIdentifier(node.expression) && node.expression.text === 'Object')
     return 'Object(value) switches off type checking: use messageOf, codeOf or propertiesOf'
   if (isFilteringFlatMap(node, checker)) return 'flatMap as a filter: use filter and map, or a loop'
@@ -44,6 +46,19 @@ function isParallelDeclaration(node: ts.Node): boolean {
 function isParallelAssignment(node: ts.Node): boolean {
   if (!ts.isBinaryExpression(node) || node.operatorToken.kind !== ts.SyntaxKind.EqualsToken) return false
   return ts.isArrayLiteralExpression(node.left) && isFixedList(unwrapped(node.right))
+}
+
+/**
+ * `t.test(name, options, body)`. If another test has the same object, it is skipped together with this one.
+ */
+function hasSharedTestOptions(call: ts.CallExpression): boolean {
+  const [, options, body] = call.arguments
+  return (
+    receiverOf(call, 'test') !== undefined &&
+    options !== undefined &&
+    body !== undefined &&
+    ts.isIdentifier(options)
+  )
 }
 
 /** Whether the callback sometimes returns `[]`, and never returns more than one item. */

@@ -1,4 +1,4 @@
-/** The guard's verdicts on single frames. `store/fork.test.ts` has whole clusters. */
+/** The guard's verdicts on single frames. `store/fork.slow.test.ts` has whole clusters. */
 import t from 'tap'
 import { silentLog } from '../../lib/platform/log.ts'
 import { seededRandom } from '../../lib/platform/random.ts'

@@ -86,7 +86,7 @@ t.setTimeout(2 * testTimeoutMs)
 t.before(() => cluster.purge())
 t.teardown(() => cluster.purge().finally(() => listener.close()))
 
-await t.test('a bad flag or policy is refused before the directory exists', limits, async (t) => {
+await t.test('a bad flag or policy is refused before the directory exists', { ...limits }, async (t) => {
   t.match(await upWith(config.replace('max-pods', 'max-pod')), { code: 64, stderr: /did you mean max-pods/ })
   t.match(await upWith(config.replace('policy.yaml', 'keys.yaml')), {
     stderr: /cannot use --audit-policy-file/,
@@ -98,7 +98,7 @@ await t.test('a bad flag or policy is refused before the directory exists', limi
   t.notOk(existsSync(cluster.dir))
 })
 
-await t.test('the cluster has the nodes and ranges of the file', limits, async (t) => {
+await t.test('the cluster has the nodes and ranges of the file', { ...limits }, async (t) => {
   const piped = 'cd "$0" && printf %s "$1" | "$2" "$OLDPWD/bin/skedia.js" up --config - --name "$3"'
   t.match(await cluster.run('sh', ['-c', piped, directory, config, process.execPath, cluster.name]), {
     code: 0,
@@ -112,31 +112,35 @@ await t.test('the cluster has the nodes and ranges of the file', limits, async (
   t.match(shell('kubectl get service kubernetes'), '172.21.0.1')
 })
 
-await t.test('a Secret is audited and stored encrypted, and an ID token is accepted', limits, async (t) => {
-  shell('kubectl create secret generic one --from-literal=a=b')
-  t.match(readFileSync(`${directory}/audit.log`, 'utf8'), /"verb":"create".*"name":"one"/)
-  t.ok(shell(`grep -rla 'k8s:enc:aesgcm:v1:one' '${cluster.dir}/data'`))
-  const encode = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url')
-  const claims = { iss: issuer, aud: 'kubectl', sub: 'dev', exp: Math.floor(Date.now() / 1000) + 600 }
-  const signed = `${encode({ alg: 'RS256' })}.${encode(claims)}`
-  const headers = {
-    authorization: `Bearer ${signed}.${sign('sha256', Buffer.from(signed), keys.privateKey).toString('base64url')}`,
-  }
-  const client = platform.network.httpClient({ tls: { isUnverified: true }, connectTimeoutMs: 30_000 })
-  const request = { url: `${cluster.endpoint}/api/v1/pods`, headers, timeoutMs: 30_000 }
-  t.match(await fetchText(platform, client, { ...request, url: 'https://127.0.0.1:29299/metrics' }), {
-    status: 403,
-    text: /sso:dev/,
-  })
-  t.match(await fetchText(platform, client, request).finally(() => client.close()), {
-    status: 403,
-    text: /sso:dev/,
-  })
-})
+await t.test(
+  'a Secret is audited and stored encrypted, and an ID token is accepted',
+  { ...limits },
+  async (t) => {
+    shell('kubectl create secret generic one --from-literal=a=b')
+    t.match(readFileSync(`${directory}/audit.log`, 'utf8'), /"verb":"create".*"name":"one"/)
+    t.ok(shell(`grep -rla 'k8s:enc:aesgcm:v1:one' '${cluster.dir}/data'`))
+    const encode = (value: object) => Buffer.from(JSON.stringify(value)).toString('base64url')
+    const claims = { iss: issuer, aud: 'kubectl', sub: 'dev', exp: Math.floor(Date.now() / 1000) + 600 }
+    const signed = `${encode({ alg: 'RS256' })}.${encode(claims)}`
+    const headers = {
+      authorization: `Bearer ${signed}.${sign('sha256', Buffer.from(signed), keys.privateKey).toString('base64url')}`,
+    }
+    const client = platform.network.httpClient({ tls: { isUnverified: true }, connectTimeoutMs: 30_000 })
+    const request = { url: `${cluster.endpoint}/api/v1/pods`, headers, timeoutMs: 30_000 }
+    t.match(await fetchText(platform, client, { ...request, url: 'https://127.0.0.1:29299/metrics' }), {
+      status: 403,
+      text: /sso:dev/,
+    })
+    t.match(await fetchText(platform, client, request).finally(() => client.close()), {
+      status: 403,
+      text: /sso:dev/,
+    })
+  },
+)
 
 await t.test(
   "a credential provider gets the pod's token, for an audience that RBAC allows",
-  limits,
+  { ...limits },
   async (t) => {
     const rules = [
       { apiGroups: [''], resources: ['registry'], verbs: ['request-serviceaccounts-token-audience'] },
@@ -160,25 +164,29 @@ await t.test(
   },
 )
 
-await t.test('an edited file is applied, unless it renames a node or changes a range', limits, async (t) => {
-  await cluster.mustSkedia('down')
-  t.match(await upWith(config.replace('small', 'tiny')), {
-    code: 64,
-    stderr: /cannot rename the node small/,
-  })
-  t.match(await upWith(config.replace('172.21.', '172.22.')), {
-    code: 64,
-    stderr: /cannot change serviceCidr/,
-  })
-  const { stdout } = await upWith(config.replace('tlsSan: [api.test]', '').replace('gpu=yes', 'big=yes'))
-  t.notMatch(JSON.stringify(cluster.file), 'api.test', 'a deleted key returns to its default')
-  shell(String(/run: (.*)/.exec(stdout)?.[1]))
-  t.match(shell('kubectl get node gpu -o "jsonpath={.spec.taints[*].key}"'), /^(?!.*gpu).*big/)
-})
+await t.test(
+  'an edited file is applied, unless it renames a node or changes a range',
+  { ...limits },
+  async (t) => {
+    await cluster.mustSkedia('down')
+    t.match(await upWith(config.replace('small', 'tiny')), {
+      code: 64,
+      stderr: /cannot rename the node small/,
+    })
+    t.match(await upWith(config.replace('172.21.', '172.22.')), {
+      code: 64,
+      stderr: /cannot change serviceCidr/,
+    })
+    const { stdout } = await upWith(config.replace('tlsSan: [api.test]', '').replace('gpu=yes', 'big=yes'))
+    t.notMatch(JSON.stringify(cluster.file), 'api.test', 'a deleted key returns to its default')
+    shell(String(/run: (.*)/.exec(stdout)?.[1]))
+    t.match(shell('kubectl get node gpu -o "jsonpath={.spec.taints[*].key}"'), /^(?!.*gpu).*big/)
+  },
+)
 
 await t.test(
   'a start without the file keeps its settings, and a node is removed by name',
-  limits,
+  { ...limits },
   async (t) => {
     await cluster.mustSkedia('down')
     await cluster.mustSkedia('up', '--detach')

@@ -188,7 +188,7 @@ void t.test('a CRD larger than 818 kB is applied while 25 clients keep reading',
   t.ok(run.longestMs < wholeMs / 5)
 })
 
-void t.test('500 CRDs that are created at once are all served', nightly, async (t) => {
+void t.test('500 CRDs that are created at once are all served', { ...nightly }, async (t) => {
   const numbers = Array.from({ length: 500 }, (_, n) => n)
   const waiting = numbers.values()
   const creator = async () => {

@@ -16,7 +16,7 @@ t.teardown(async () => {
 
 await t.test(
   'the fake nodes of a cluster run pods, and the apiserver reaches each of them',
-  options,
+  { ...options },
   async (t) => {
     await cluster.create('--minimal', '--runtime=fake', '--nodes=0', '--fake-nodes=2')
     await user.createDeployment('web', 'skedia.local/web:1', 2)
@@ -28,7 +28,7 @@ await t.test(
   },
 )
 
-await t.test('a directory with the credentials of each node serves as well', options, async (t) => {
+await t.test('a directory with the credentials of each node serves as well', { ...options }, async (t) => {
   await cluster.mustSkedia('kill', 'fake', '--no-measure')
   const pki = `${cluster.dir}/pki`
   const own = `${cluster.dir}/own`

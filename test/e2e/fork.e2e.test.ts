@@ -74,7 +74,7 @@ async function listAndGet(round: string): Promise<readonly unknown[]> {
   return results.map(({ stdout }) => stdout.match(new RegExp(`${round}-\\w+`, 'g')))
 }
 
-void t.test("the advice keeps the others' history, in the store and in caches", options, async (t) => {
+void t.test("the advice keeps the others' history, in the store and in caches", { ...options }, async (t) => {
   await cluster.create('--runtime=fake', '--apiservers=1')
   await fork('first')
   const problem = await forkProblem()
@@ -85,11 +85,15 @@ void t.test("the advice keeps the others' history, in the store and in caches", 
   t.same(await listAndGet('first'), [['first-new'], ['first-new']])
 })
 
-void t.test('recovering from a forked member keeps its history, also after a restart', options, async (t) => {
-  await fork('second')
-  await forkProblem()
-  await cluster.mustSkedia('down')
-  t.match(await cluster.skedia('up', '--detach'), { code: 1, stdout: /✗ m1 has stopped serving/ })
-  t.notMatch(await follow(await forkProblem(), 'to keep the history of m1'), /nothing is lost/)
-  t.same(await listAndGet('second'), [['second-old'], ['second-old']])
-})
+void t.test(
+  'recovering from a forked member keeps its history, also after a restart',
+  { ...options },
+  async (t) => {
+    await fork('second')
+    await forkProblem()
+    await cluster.mustSkedia('down')
+    t.match(await cluster.skedia('up', '--detach'), { code: 1, stdout: /✗ m1 has stopped serving/ })
+    t.notMatch(await follow(await forkProblem(), 'to keep the history of m1'), /nothing is lost/)
+    t.same(await listAndGet('second'), [['second-old'], ['second-old']])
+  },
+)

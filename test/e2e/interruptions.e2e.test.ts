@@ -38,7 +38,7 @@ async function write(name: string): Promise<number> {
 
 void t.test(
   'a recovery that fails before its commit leaves one store, which keeps later writes',
-  options,
+  { ...options },
   async (t) => {
     await cluster.create('--runtime=fake', '--minimal', '--members=3', '--nodes=0')
     await write('before')
@@ -57,7 +57,7 @@ void t.test(
 
 void t.test(
   'a recovery that is killed after its commit is finished by the next start',
-  options,
+  { ...options },
   async (t) => {
     for (const name of ['m2', 'm3']) {
       await cluster.mustSkedia('kill', name, '--no-measure')
@@ -80,7 +80,7 @@ void t.test(
 
 void t.test(
   'a stopped cluster is backed up, and restored twice without repeating a revision',
-  options,
+  { ...options },
   async (t) => {
     await write('last')
     await cluster.mustSkedia('down')

@@ -54,7 +54,7 @@ async function terms(): Promise<string> {
  * longer silence from an idle leader. `request` returns a remark for the output.
  */
 function disturbsNobody(name: string, request: () => Promise<string>): void {
-  void t.test(name, options, async (t) => {
+  void t.test(name, { ...options }, async (t) => {
     const before = await terms()
     let isDone = false
     let slowestMs = 0

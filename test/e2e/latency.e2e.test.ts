@@ -43,7 +43,7 @@ async function profile(...flags: readonly string[]) {
 
 void t.test(
   'the stages add up to the time of the client, and the trace reaches the kubelet',
-  options,
+  { ...options },
   async (t) => {
     const { stdout, stages, whole } = await profile()
     t.ok(Math.abs(stages.reduce((sum, { mean }) => sum + mean, 0) - whole.mean) < 0.1, stdout)
@@ -71,7 +71,7 @@ void t.test(
 
 void t.test(
   'slow syncs of the followers appear as WAL sync, also without the built-in load',
-  options,
+  { ...options },
   async (t) => {
     const control = requireControl(platform, found)
     t.teardown(() => control.clear().finally(() => control.close()))
@@ -83,7 +83,7 @@ void t.test(
   },
 )
 
-void t.test("the page of a heap profile opens with Skedia's own frames", options, async (t) => {
+void t.test("the page of a heap profile opens with Skedia's own frames", { ...options }, async (t) => {
   if (!findChromium()) return skip(t, 'needs Chromium')
   const { stdout, stderr } = await cluster.skedia(
     'profile',
@@ -96,7 +96,7 @@ void t.test("the page of a heap profile opens with Skedia's own frames", options
   t.match(await shownBy(stdout.trim()), / \.\/api(server)?\/[\w/-]+\.ts.*In Application/)
 })
 
-void t.test('a slow webhook appears as admission, and is named', options, async (t) => {
+void t.test('a slow webhook appears as admission, and is named', { ...options }, async (t) => {
   const read = (name: string) => readFileSync(`${dir}/pki/${name}`)
   const server = createServer(
     { cert: read('apiserver.crt'), key: read('apiserver.key') },
@@ -130,7 +130,7 @@ void t.test('a slow webhook appears as admission, and is named', options, async 
   t.match(stdout, 'webhook slow.example.com')
 })
 
-void t.test('without clinic, the hottest functions and the CPU profile remain', options, async (t) => {
+void t.test('without clinic, the hottest functions and the CPU profile remain', { ...options }, async (t) => {
   const out = t.testdir()
   const scheduler = (await cluster.status()).processes.find(({ name, leading }) => name[0] === 's' && leading)
   const { code, stderr } = await cluster.run('env', [
@@ -187,7 +187,7 @@ async function profileDeposed(t: Test, tool: string): Promise<{ output: string; 
   return { output, path: (await stdout).trim() }
 }
 
-void t.test('a CPU profile has the time by part, and reports an election', options, async (t) => {
+void t.test('a CPU profile has the time by part, and reports an election', { ...options }, async (t) => {
   const { output } = await profileDeposed(t, 'cpu-prof')
   for (const part of ['TLS and HTTP', 'codecs', 'Raft', 'WAL', 'MVCC', 'total'])
     t.match(output, `%  ${part}\n`)

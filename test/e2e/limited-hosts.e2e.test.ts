@@ -20,7 +20,7 @@ const node = (env: Readonly<Record<string, string>>, ...args: readonly string[])
 
 void t.test(
   'a history is inconclusive before the heap runs out, and the advice works',
-  options,
+  { ...options },
   async (t) => {
     const event = (type: string, steps: string) =>
       `{:type :${type}, :process 0, :f :txn, :value [${steps}]}\n`
@@ -47,7 +47,7 @@ void t.test(
   },
 )
 
-void t.test("without LevelDB's binary, only a store on disk is refused", options, async (t) => {
+void t.test("without LevelDB's binary, only a store on disk is refused", { ...options }, async (t) => {
   // The addon's loader then looks for the binary of another architecture.
   const env = { npm_config_arch: 'riscv64', PREBUILDS_ONLY: '1' }
   const refusal = {
@@ -62,9 +62,13 @@ void t.test("without LevelDB's binary, only a store on disk is refused", options
   t.match(await node(env, '--input-type=module', '-e', program), { code: 0 })
 })
 
-void t.test('the library works without util.transferableAbortController, as in Deno', options, async (t) => {
-  const program = `
+void t.test(
+  'the library works without util.transferableAbortController, as in Deno',
+  { ...options },
+  async (t) => {
+    const program = `
     delete require('node:util').transferableAbortController
     import('skedia/testing').then(({ linearizable }) => linearizable([{ type: 'write', value: 1, callMs: 0, returnMs: 1 }]))`
-  t.match(await node({}, '-e', program), { code: 0 })
-})
+    t.match(await node({}, '-e', program), { code: 0 })
+  },
+)

@@ -59,57 +59,61 @@ async function writeSome(machine: Machine): Promise<void> {
   await load.stop()
 }
 
-void t.test('machines are lost, replaced, partitioned, added, upgraded and restored', options, async (t) => {
-  const first = await founder()
-  const second = await joined(first)
-  const third = await joined(first)
-  const worker = await joined(first, 'worker')
-  const url = await serveFrom(second, 'n4')
-  await second.waitFor('the Service', 60_000, () => responsesOf(second, url, 1, 'n2'))
-  load.start(() => second.user.client)
-  const traffic = new AbortController()
-  t.teardown(() => traffic.abort())
-  const trafficFailure = (async () => {
-    while (!traffic.signal.aborted)
-      await Promise.all([responsesOf(second, url, 5, 'n2'), sleep(second.platform.clock, 500)])
-  })().catch(messageOf)
-  const survive = async (fault: () => void) => {
-    fault()
-    const faultMs = performance.now()
-    const resumedMs = await second.waitFor('writes', 30_000, async () => load.resumedAfterMs(faultMs))
-    t.ok(resumedMs < 2_000, `writes resumed after ${resumedMs} ms`)
-    await tolerates(second, 0)
-  }
+void t.test(
+  'machines are lost, replaced, partitioned, added, upgraded and restored',
+  { ...options },
+  async (t) => {
+    const first = await founder()
+    const second = await joined(first)
+    const third = await joined(first)
+    const worker = await joined(first, 'worker')
+    const url = await serveFrom(second, 'n4')
+    await second.waitFor('the Service', 60_000, () => responsesOf(second, url, 1, 'n2'))
+    load.start(() => second.user.client)
+    const traffic = new AbortController()
+    t.teardown(() => traffic.abort())
+    const trafficFailure = (async () => {
+      while (!traffic.signal.aborted)
+        await Promise.all([responsesOf(second, url, 5, 'n2'), sleep(second.platform.clock, 500)])
+    })().catch(messageOf)
+    const survive = async (fault: () => void) => {
+      fault()
+      const faultMs = performance.now()
+      const resumedMs = await second.waitFor('writes', 30_000, async () => load.resumedAfterMs(faultMs))
+      t.ok(resumedMs < 2_000, `writes resumed after ${resumedMs} ms`)
+      await tolerates(second, 0)
+    }
 
-  await survive(() => first.powerOff())
-  await second.mustSkedia('machine', 'remove', first.address)
-  const replacement = await joined(third)
-  await tolerates(second, 1)
-  await survive(() => third.setConnected(false))
-  third.setConnected(true)
-  await tolerates(second, 1)
-  const machines = [second, third, replacement, await joined(second), await joined(replacement), worker]
-  await tolerates(worker, 2)
-  await second.mustSkedia('member', 'replace', 'm3')
-  for (const machine of machines) {
-    await healthy(machine)
-    await machine.mustSkedia('upgrade')
-  }
-  traffic.abort()
-  t.equal(await trafficFailure, undefined, 'no request to the Service failed')
-  await load.stop()
-  t.same(await load.lost(third.user.client), [])
+    await survive(() => first.powerOff())
+    await second.mustSkedia('machine', 'remove', first.address)
+    const replacement = await joined(third)
+    await tolerates(second, 1)
+    await survive(() => third.setConnected(false))
+    third.setConnected(true)
+    await tolerates(second, 1)
+    const machines = [second, third, replacement, await joined(second), await joined(replacement), worker]
+    await tolerates(worker, 2)
+    await second.mustSkedia('member', 'replace', 'm3')
+    for (const machine of machines) {
+      await healthy(machine)
+      await machine.mustSkedia('upgrade')
+    }
+    traffic.abort()
+    t.equal(await trafficFailure, undefined, 'no request to the Service failed')
+    await load.stop()
+    t.same(await load.lost(third.user.client), [])
 
-  await third.mustSkedia('backup', `${scratch}/all.tar`)
-  await Promise.all(machines.map((machine) => machine.purge()))
-  const fresh = await joined(await joined(await founder('--restore', `${scratch}/all.tar`)))
-  await tolerates(fresh, 1)
-  t.same(await load.lost(fresh.user.client), [])
-})
+    await third.mustSkedia('backup', `${scratch}/all.tar`)
+    await Promise.all(machines.map((machine) => machine.purge()))
+    const fresh = await joined(await joined(await founder('--restore', `${scratch}/all.tar`)))
+    await tolerates(fresh, 1)
+    t.same(await load.lost(fresh.user.client), [])
+  },
+)
 
 void t.test(
   'a join is repeated, machines boot in any order, and a lost quorum is recovered',
-  options,
+  { ...options },
   async (t) => {
     const first = await founder()
     const second = await lan.addMachine()
@@ -148,53 +152,61 @@ void t.test(
   },
 )
 
-void t.test('a cluster moves to an external etcd, gains a machine, and moves back', options, async (t) => {
-  const first = await founder()
-  await writeSome(first)
-  await first.mustSkedia('backup', `${scratch}/own.tar`)
-  await first.mustSkedia('down')
-  const url = `http://${lan.address}:23790`
-  const peerUrl = `http://${lan.address}:23800`
-  execFileSync('tar', ['-xf', 'own.tar', 'store.db'], { cwd: scratch })
-  execFileSync(
-    'sh',
-    ['-c', '"$(command -v etcdutl || echo etcdctl)" snapshot restore store.db --data-dir=etcd'],
-    {
-      cwd: scratch,
-      stdio: 'pipe',
-    },
-  )
-  const etcd = await first.spawn('etcd', [
-    `--data-dir=${scratch}/etcd`,
-    `--listen-client-urls=${url}`,
-    `--advertise-client-urls=${url}`,
-    `--listen-peer-urls=${peerUrl}`,
-  ])
-  t.teardown(() => etcd.kill('SIGKILL'))
-  await first.waitFor(
-    'etcd',
-    30_000,
-    async () => (await first.run('etcdctl', ['--endpoints', url, 'endpoint', 'health'])).code === 0,
-  )
-  await first.up('--restore', `${scratch}/own.tar`, '--etcd-servers', url)
-  const second = await joined(first)
-  t.match(await second.status(), { store: 'etcd', quorum: true })
-  await writeSome(second)
+void t.test(
+  'a cluster moves to an external etcd, gains a machine, and moves back',
+  { ...options },
+  async (t) => {
+    const first = await founder()
+    await writeSome(first)
+    await first.mustSkedia('backup', `${scratch}/own.tar`)
+    await first.mustSkedia('down')
+    const url = `http://${lan.address}:23790`
+    const peerUrl = `http://${lan.address}:23800`
+    execFileSync('tar', ['-xf', 'own.tar', 'store.db'], { cwd: scratch })
+    execFileSync(
+      'sh',
+      ['-c', '"$(command -v etcdutl || echo etcdctl)" snapshot restore store.db --data-dir=etcd'],
+      {
+        cwd: scratch,
+        stdio: 'pipe',
+      },
+    )
+    const etcd = await first.spawn('etcd', [
+      `--data-dir=${scratch}/etcd`,
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--listen-peer-urls=${peerUrl}`,
+    ])
+    t.teardown(() => etcd.kill('SIGKILL'))
+    await first.waitFor(
+      'etcd',
+      30_000,
+      async () => (await first.run('etcdctl', ['--endpoints', url, 'endpoint', 'health'])).code === 0,
+    )
+    await first.up('--restore', `${scratch}/own.tar`, '--etcd-servers', url)
+    const second = await joined(first)
+    t.match(await second.status(), { store: 'etcd', quorum: true })
+    await writeSome(second)
 
-  await second.mustSkedia('backup', `${scratch}/etcd.tar`)
-  await Promise.all([first, second].map((machine) => machine.mustSkedia('down')))
-  await second.up('--restore', `${scratch}/etcd.tar`)
-  t.match(await second.status(), { store: 'skedia', quorum: true })
-  t.same(await load.lost(second.user.client), [])
-})
+    await second.mustSkedia('backup', `${scratch}/etcd.tar`)
+    await Promise.all([first, second].map((machine) => machine.mustSkedia('down')))
+    await second.up('--restore', `${scratch}/etcd.tar`)
+    t.match(await second.status(), { store: 'skedia', quorum: true })
+    t.same(await load.lost(second.user.client), [])
+  },
+)
 
-void t.test('a restore stops the other control-plane machines before it serves', options, async (t) => {
-  const first = await founder()
-  const second = await joined(first)
-  await first.mustSkedia('backup', `${scratch}/pair.tar`)
-  await first.mustSkedia('down')
-  await first.up('--restore', `${scratch}/pair.tar`)
-  t.match(await second.skedia('status'), { stdout: /has been removed/ })
-  const changedMs = (path: string) => statSync(path).mtimeMs
-  t.ok(changedMs(`${second.dir}/cluster.json`) < changedMs(`${first.dir}/run/fault-token`))
-})
+void t.test(
+  'a restore stops the other control-plane machines before it serves',
+  { ...options },
+  async (t) => {
+    const first = await founder()
+    const second = await joined(first)
+    await first.mustSkedia('backup', `${scratch}/pair.tar`)
+    await first.mustSkedia('down')
+    await first.up('--restore', `${scratch}/pair.tar`)
+    t.match(await second.skedia('status'), { stdout: /has been removed/ })
+    const changedMs = (path: string) => statSync(path).mtimeMs
+    t.ok(changedMs(`${second.dir}/cluster.json`) < changedMs(`${first.dir}/run/fault-token`))
+  },
+)

@@ -52,7 +52,7 @@ async function wipe(member: string): Promise<void> {
   rmSync(`${cluster.dir}/data/${member}`, { recursive: true })
 }
 
-void t.test('a store grows from one member to three under load', options, async (t) => {
+void t.test('a store grows from one member to three under load', { ...options }, async (t) => {
   await cluster.create(
     '--runtime=fake',
     '--members=1',
@@ -68,17 +68,24 @@ void t.test('a store grows from one member to three under load', options, async 
   t.match(await cluster.mustSkedia('member', 'add'), /added m3\n.*can lose 1 of 3/)
 })
 
-void t.test('a wiped member is reported, blocks unsafe changes, and is replaced', options, async (t) => {
-  await wipe('m3')
-  const control = requireControl(cluster.platform, findCluster(fakeShell(), cluster.platform.files, cluster))
-  await control.act('start', 'm3')
-  control.close()
-  t.match((await problem('member-refused')).fixes, [{ command: 'skedia member replace m3' }])
-  t.match(await cluster.skedia('member', 'remove', 'm2'), { code: 1, stderr: /member replace m3/ })
-  t.match(await cluster.mustSkedia('member', 'replace', 'm3'), /can lose 1 of 3/)
-})
+void t.test(
+  'a wiped member is reported, blocks unsafe changes, and is replaced',
+  { ...options },
+  async (t) => {
+    await wipe('m3')
+    const control = requireControl(
+      cluster.platform,
+      findCluster(fakeShell(), cluster.platform.files, cluster),
+    )
+    await control.act('start', 'm3')
+    control.close()
+    t.match((await problem('member-refused')).fixes, [{ command: 'skedia member replace m3' }])
+    t.match(await cluster.skedia('member', 'remove', 'm2'), { code: 1, stderr: /member replace m3/ })
+    t.match(await cluster.mustSkedia('member', 'replace', 'm3'), /can lose 1 of 3/)
+  },
+)
 
-void t.test('a pod moves from a removed node to an added one', options, async (t) => {
+void t.test('a pod moves from a removed node to an added one', { ...options }, async (t) => {
   await cluster.mustSkedia('node', 'add')
   await cluster.mustSkedia('node', 'remove', 'n1')
   await user.rolledOut('web')
@@ -86,7 +93,7 @@ void t.test('a pod moves from a removed node to an added one', options, async (t
   t.match(await user.podsOf('web'), [{ spec: { nodeName: 'n2' } }])
 })
 
-void t.test('the founding member can be removed, and no write is lost', options, async (t) => {
+void t.test('the founding member can be removed, and no write is lost', { ...options }, async (t) => {
   await cluster.mustSkedia('member', 'remove', 'm1')
   await load.stop()
   t.match(parsed(await cluster.mustSkedia('member', 'list', '--json')), {
@@ -95,7 +102,7 @@ void t.test('the founding member can be removed, and no write is lost', options,
   t.same(await load.lost(user.client), [])
 })
 
-void t.test('an upgrade replaces every process', options, async (t) => {
+void t.test('an upgrade replaces every process', { ...options }, async (t) => {
   const pids = ({ members, processes }: Status) => [...members, ...processes].map(({ pid }) => pid)
   const before = pids(await cluster.status())
   t.match(await cluster.mustSkedia('upgrade'), /saved a backup/)
@@ -105,7 +112,7 @@ void t.test('an upgrade replaces every process', options, async (t) => {
   )
 })
 
-void t.test('a cluster survives a sleep during which a certificate expires', options, async (t) => {
+void t.test('a cluster survives a sleep during which a certificate expires', { ...options }, async (t) => {
   await healthy()
   const [pod] = await user.podsOf('web')
   const read = (name: string) => readFileSync(`${cluster.dir}/pki/${name}`, 'utf8')
@@ -127,7 +134,7 @@ void t.test('a cluster survives a sleep during which a certificate expires', opt
   t.ok((await user.readyPodsOf('web')).some(({ metadata }) => metadata.uid === pod?.metadata.uid))
 })
 
-void t.test('scheduled backups run their hook and are pruned', options, async (t) => {
+void t.test('scheduled backups run their hook and are pruned', { ...options }, async (t) => {
   const scheduled = (path: string) => readdirSync(path).filter((name) => name.startsWith(cluster.name))
   await cluster.waitFor(
     'the backup that fell due during the sleep',
@@ -137,37 +144,45 @@ void t.test('scheduled backups run their hook and are pruned', options, async (t
   t.same(scheduled(`${cluster.dir}/backups`), scheduled(scratch).slice(1))
 })
 
-void t.test('recovery needs a lost quorum and a confirmation, and keeps the data', options, async (t) => {
-  t.match(await cluster.skedia('recover', '--yes'), { code: 1, stderr: /it has a quorum/ })
-  await wipe('m2')
-  t.match(await cluster.skedia('recover'), { code: 1, stdout: /Kept.*m3.*\n.*May be lost.*m2/ })
-  await cluster.mustSkedia('recover', '--yes')
-  t.same(await load.lost(user.client), [])
-})
+void t.test(
+  'recovery needs a lost quorum and a confirmation, and keeps the data',
+  { ...options },
+  async (t) => {
+    t.match(await cluster.skedia('recover', '--yes'), { code: 1, stderr: /it has a quorum/ })
+    await wipe('m2')
+    t.match(await cluster.skedia('recover'), { code: 1, stdout: /Kept.*m3.*\n.*May be lost.*m2/ })
+    await cluster.mustSkedia('recover', '--yes')
+    t.same(await load.lost(user.client), [])
+  },
+)
 
-void t.test('a damaged backup is refused, and an intact one restores objects and CAs', options, async (t) => {
-  await cluster.mustSkedia('backup', `${scratch}/good.tar`)
-  t.equal(statSync(`${scratch}/good.tar`).mode & 0o777, 0o600)
-  await cluster.purge()
-  const good = readFileSync(`${scratch}/good.tar`)
-  const keyAt = good.indexOf('PRIVATE KEY')
-  for (const bad of [
-    '',
-    good.subarray(0, good.length / 2),
-    good.subarray(0, -512),
-    Buffer.from(good).fill(0, keyAt, keyAt + 1),
-  ]) {
-    writeFileSync(`${scratch}/bad.tar`, bad)
-    t.match(await cluster.skedia('up', '--detach', '--restore', `${scratch}/bad.tar`), {
-      code: 1,
-      stderr: /E_BACKUP/,
-    })
-    t.notOk(existsSync(cluster.dir))
-  }
-  await cluster.create('--restore', `${scratch}/good.tar`)
-  t.same(await load.lost(user.client), [], 'read with the old client certificate')
-  t.same(await user.readyNodes(), ['n2'])
-})
+void t.test(
+  'a damaged backup is refused, and an intact one restores objects and CAs',
+  { ...options },
+  async (t) => {
+    await cluster.mustSkedia('backup', `${scratch}/good.tar`)
+    t.equal(statSync(`${scratch}/good.tar`).mode & 0o777, 0o600)
+    await cluster.purge()
+    const good = readFileSync(`${scratch}/good.tar`)
+    const keyAt = good.indexOf('PRIVATE KEY')
+    for (const bad of [
+      '',
+      good.subarray(0, good.length / 2),
+      good.subarray(0, -512),
+      Buffer.from(good).fill(0, keyAt, keyAt + 1),
+    ]) {
+      writeFileSync(`${scratch}/bad.tar`, bad)
+      t.match(await cluster.skedia('up', '--detach', '--restore', `${scratch}/bad.tar`), {
+        code: 1,
+        stderr: /E_BACKUP/,
+      })
+      t.notOk(existsSync(cluster.dir))
+    }
+    await cluster.create('--restore', `${scratch}/good.tar`)
+    t.same(await load.lost(user.client), [], 'read with the old client certificate')
+    t.same(await user.readyNodes(), ['n2'])
+  },
+)
 
 void t.test(
   "etcd's timeout flags are checked, reach every member and are remembered",

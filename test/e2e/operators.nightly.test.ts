@@ -63,7 +63,7 @@ async function issue({ apiVersion = '', kind = '', metadata }: k8s.KubernetesObj
 
 void t.test(
   'the manifests apply without warnings, their workloads start, and their role is aggregated into `view`',
-  slow,
+  { ...slow },
   async (t) => {
     await cluster.create('--members', '1', '--apiservers', '1', '--nodes', '1')
     config.loadFromFile(cluster.kubeconfig)
@@ -97,7 +97,7 @@ void t.test(
 
 void t.test(
   'a webhook on the host is called once it has a caBundle, which a second apply preserves',
-  slow,
+  { ...slow },
   async (t) => {
     const args = [`${sources}/webhook.mjs`, webhookFiles, '127.0.0.1', String(hostPort)]
     const webhook = start({ path: process.execPath, args, name: 'webhook', directory: cluster.dir })
@@ -113,7 +113,7 @@ void t.test(
   },
 )
 
-void t.test('a webhook in a pod is reached through its Service', slow, async (t) => {
+void t.test('a webhook in a pod is reached through its Service', { ...slow }, async (t) => {
   // A simulated pod's address must never be dialled.
   if (cluster.hasRealPods) {
     await t.rejects(requestCertificate('early'), /failed calling webhook/)
@@ -127,7 +127,7 @@ void t.test('a webhook in a pod is reached through its Service', slow, async (t)
 
 void t.test(
   'an operator makes certificates ready, and their Secrets are deleted with them',
-  slow,
+  { ...slow },
   async (t) => {
     const informer = k8s.makeInformer(config, '/apis/operators.test/v1/namespaces/default/certificates', () =>
       config.makeApiClient(k8s.CustomObjectsApi).listNamespacedCustomObject(resource),
@@ -149,7 +149,7 @@ void t.test(
   },
 )
 
-void t.test('a namespace can be deleted in a cluster with 500 CRDs', slow, async (t) => {
+void t.test('a namespace can be deleted in a cluster with 500 CRDs', { ...slow }, async (t) => {
   const definitions = user.client.resource(anyKind(customResourceDefinitions))
   for (let n = 0; n < 500; n += 1)
     await definitions.create(

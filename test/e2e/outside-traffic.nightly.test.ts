@@ -49,27 +49,31 @@ async function get({ platform, address }: Machine, port = 80): Promise<string> {
   return (await fetchText(platform, client, request).finally(() => client.close())).text
 }
 
-await t.test('each machine takes its own node from the file, or inherits the settings', limits, async (t) => {
-  await first.mustSkedia('up', '--config', config)
-  await second.mustSkedia('join', ...(await first.joinArguments('control-plane')), '--config', config)
-  t.match(await third.skedia('join', ...(await first.joinArguments('control-plane')), '--config', config), {
-    code: 64,
-    stderr: /none has an address of this machine/,
-  })
-  await third.join(first, 'control-plane')
-  await worker.mustSkedia('join', ...(await first.joinArguments('worker')), '--config', config)
-  t.same(await third.user.readyNodes(), ['alpha', 'beta', 'edge', 'n3'])
-  t.equal(await kubectl(third, 'get nodes -l tier=edge -o jsonpath={..podCIDR}'), '172.20.4.0/24')
-  await kubectl(first, 'create secret generic one --from-literal=a=b')
-  t.equal(await kubectl(third, 'get secret one -o jsonpath={.data.a}'), btoa('b'), 'the key was copied')
-  t.match(
-    await worker.run('grep', ['-rl', btoa('k'.repeat(32)), worker.dir]),
-    { code: 1 },
-    'but not to a worker',
-  )
-})
+await t.test(
+  'each machine takes its own node from the file, or inherits the settings',
+  { ...limits },
+  async (t) => {
+    await first.mustSkedia('up', '--config', config)
+    await second.mustSkedia('join', ...(await first.joinArguments('control-plane')), '--config', config)
+    t.match(await third.skedia('join', ...(await first.joinArguments('control-plane')), '--config', config), {
+      code: 64,
+      stderr: /none has an address of this machine/,
+    })
+    await third.join(first, 'control-plane')
+    await worker.mustSkedia('join', ...(await first.joinArguments('worker')), '--config', config)
+    t.same(await third.user.readyNodes(), ['alpha', 'beta', 'edge', 'n3'])
+    t.equal(await kubectl(third, 'get nodes -l tier=edge -o jsonpath={..podCIDR}'), '172.20.4.0/24')
+    await kubectl(first, 'create secret generic one --from-literal=a=b')
+    t.equal(await kubectl(third, 'get secret one -o jsonpath={.data.a}'), btoa('b'), 'the key was copied')
+    t.match(
+      await worker.run('grep', ['-rl', btoa('k'.repeat(32)), worker.dir]),
+      { code: 1 },
+      'but not to a worker',
+    )
+  },
+)
 
-await t.test('the other machines answer every request while one is lost', limits, async (t) => {
+await t.test('the other machines answer every request while one is lost', { ...limits }, async (t) => {
   await kubectl(third, 'create deployment web --image=skedia.local/web:1 --replicas=4')
   await kubectl(third, 'expose deployment web --type=LoadBalancer --port=80 --target-port=8080')
   await kubectl(third, 'rollout status deployment web')

@@ -48,12 +48,12 @@ async function staysAvailable(
       t.ok(memoryOf(pid).pssMb < 1_000, `the memory of ${name} is bounded`)
 }
 
-t.test('the control plane stays available while all pods start at once', options, async (t) => {
+t.test('the control plane stays available while all pods start at once', { ...options }, async (t) => {
   await workload.deploy(pods)
   await staysAvailable(t, async () => (await workload.readyPods()) === pods)
 })
 
-t.test('a flood and the loss of an apiserver stop neither heartbeats nor work', options, async (t) => {
+t.test('a flood and the loss of an apiserver stop neither heartbeats nor work', { ...options }, async (t) => {
   // All components move to a1, so a2 has warm caches only if it starts them by itself.
   await cluster.mustSkedia('kill', 'a2', '--no-measure')
   await cluster.mustSkedia('start', 'a2')
@@ -84,7 +84,7 @@ t.test('a flood and the loss of an apiserver stop neither heartbeats nor work', 
   t.equal(await workload.readyPods(), pods)
 })
 
-t.test('the full cluster restarts, although all nodes list their pods at once', options, async (t) => {
+t.test('the full cluster restarts, although all nodes list their pods at once', { ...options }, async (t) => {
   await cluster.mustSkedia('down')
   const downMs = clock.wallMs()
   await cluster.up('--timeout=300')

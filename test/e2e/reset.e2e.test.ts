@@ -32,7 +32,7 @@ async function create(name: string, key: string, serviceCidr = '10.96.0.0/16'): 
   await cluster.mustSkedia('backup', `${directory}/${name}.tar`)
 }
 
-void t.test('a backup with another Service range or encryption key is refused', options, async (t) => {
+void t.test('a backup with another Service range or encryption key is refused', { ...options }, async (t) => {
   await create('other', 'x', '172.21.0.0/16')
   await create('own', 'k')
   const { code, stderr } = await cluster.skedia('reset', `${directory}/other.tar`, '--timeout=20')
@@ -43,7 +43,7 @@ void t.test('a backup with another Service range or encryption key is refused', 
   t.equal(await secrets(), 'secret/own')
 })
 
-void t.test("a reset to a library's snapshot is undone by the printed command", options, async (t) => {
+void t.test("a reset to a library's snapshot is undone by the printed command", { ...options }, async (t) => {
   const source = await startCluster({ isolation: 'sim', members: 1 })
   await (await source.snapshot()).save(`${directory}/snapshot.tar`)
   await source.close()

@@ -48,7 +48,7 @@ async function change(): Promise<void> {
   await kubectl('create', 'secret', 'generic', 'later')
 }
 
-void t.test('a reset brings back the objects and the data of a claim', options, async (t) => {
+void t.test('a reset brings back the objects and the data of a claim', { ...options }, async (t) => {
   await cluster.create('--minimal')
   writeFileSync(`${scratch}/db.yaml`, manifests)
   await kubectl('create', '--validate=false', '-f', `${scratch}/db.yaml`)
@@ -69,7 +69,7 @@ void t.test('a reset brings back the objects and the data of a claim', options, 
   t.notOk(existsSync(`${cluster.dir}/nodes/n1/volumes.old`))
 })
 
-void t.test('a reset that is killed is undone or finished', options, async (t) => {
+void t.test('a reset that is killed is undone or finished', { ...options }, async (t) => {
   await change()
   t.ok(await killer.during(2, () => cluster.skedia('reset', backup)), 'after the staging')
   await site.settle()

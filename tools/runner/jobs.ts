@@ -26,63 +26,14 @@ export interface Job extends PoolJob {
   readonly skipReason?: string | undefined
 }
 
-/** Unit tests that search for ten CPU seconds or more, or that need another program. */
-const slowTests = new Set([
-  'apiserver/registry/parents.test.ts',
-  'test/upstream/cel/calls.test.ts',
-  'cluster/state/pki/certificate-store.test.ts',
-  'controllers/garbage-collector/unseen-dependents.test.ts',
-  'controllers/manager.test.ts',
-  'cluster/dashboard/page.test.ts',
-  'harness/playground/injected-faults.test.ts',
-  'harness/playground/time-machine.test.ts',
-  'harness/real/application/application-run.test.ts',
-  'harness/real/application/held.test.ts',
-  'harness/real/application/known-verdicts.test.ts',
-  'test/corpus/corpus.test.ts',
-  'harness/real/run-check.test.ts',
-  'harness/sim/layers/controllers/model-faults.test.ts',
-  'harness/sim/layers/progress/fenced-leaders.test.ts',
-  'harness/sim/layers/progress/large-data.test.ts',
-  'harness/sim/search/search.test.ts',
-  'harness/sim/layers/progress/slow-cluster.test.ts',
-  'cli/exports/testing.test.ts',
-  'test/upstream/cluster/replay.test.ts',
-  'test/upstream/oldest.test.ts',
-  'test/upstream/persisted-types.test.ts',
-  'test/upstream/upstream.test.ts',
-  'kubelet/host/perl.test.ts',
-  'tools/runner/nightly-results.test.ts',
-  'cluster/library/clock-step.test.ts',
-  'harness/controller-test/known-bugs/known-bugs.test.ts',
-  'harness/controller-test/report-trace.test.ts',
-  'harness/controller-test/search.test.ts',
-  'harness/controller-test/small-operators.test.ts',
-  'harness/controller-test/waiting.test.ts',
-  'cluster/library/machine-faults.test.ts',
-  'cluster/library/memory.test.ts',
-  'cluster/library/overlapping-faults.test.ts',
-  'harness/sim/layers/life/lost-machine.test.ts',
-  'harness/sim/layers/progress/lost-machine.test.ts',
-  'cluster/library/time-skip.test.ts',
-  'lib/platform/connections/web-socket.test.ts',
-  'store/backend/level/table-check.test.ts',
-  'store/client/etcd/etcd-client.test.ts',
-  'store/client/native-client.test.ts',
-  'store/crash-install.test.ts',
-  'store/fork.test.ts',
-  'store/server/membership-faults.test.ts',
-])
 /** These mostly wait for timers, so they reserve no core. */
 const idleTests = new Set([
-  'harness/controller-test/waiting.test.ts',
+  'harness/controller-test/waiting.slow.test.ts',
   'lib/platform/node/network/living-peers.kernel.test.ts',
   'lib/platform/node/network/silent-peers.kernel.test.ts',
 ])
 /** One seed of these layers takes as long as a slow test. */
 const slowLayers = new Set(['progress', 'operations', 'life'])
-/** The real cluster of `npm test`. */
-const failoverTest = 'test/e2e/leader-kills.e2e.test.ts'
 /** Tests of real processes share ports and addresses, so they run one at a time, beside other jobs. */
 const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 900 }
 /** These start no cluster, and use no fixed port or address. */
@@ -101,7 +52,7 @@ const namespaceLane = {
 /** `npm test`, which needs only Node. `times` multiplies the number of seeds and property test runs. */
 export function quickJobs(times: number): readonly Job[] {
   return [
-    ...testFiles('e2e', machineLane).filter(({ name }) => name === failoverTest),
+    ...testFiles('smoke', machineLane).map((job) => ({ ...job, step: 'e2e' })),
     ...quickSimulations(times),
     ...unitTests(times).filter(({ step }) => step === 'unit'),
   ]
@@ -116,14 +67,14 @@ export function remainingJobs(times: number): readonly Job[] {
 function realTests(): readonly Job[] {
   const missing = missingForKernelTests()
   const skipReason = missing.length === 0 ? undefined : `needs ${missing.join(', ')}`
-  return [...testFiles('kernel', { ...machineLane, skipReason }), ...testFiles('e2e', machineLane)]
-    .filter(({ name }) => name !== failoverTest)
-    .map((job) => {
+  return [...testFiles('kernel', { ...machineLane, skipReason }), ...testFiles('e2e', machineLane)].map(
+    (job) => {
       if (portlessTests.test(job.name))
         return { ...job, lane: 'portless', cores: idleTests.has(job.name) ? 0 : 1 }
       const canMove = job.step === 'e2e' && skipReason === undefined && !onlineTests.test(job.name)
       return canMove ? { ...job, ...namespaceLane } : job
-    })
+    },
+  )
 }
 
 /** Static checks, and the unit tests of `npm test` that depend on a file with unpushed changes. */
@@ -194,9 +145,9 @@ function readModuleCount(output: string): Verdict {
 }
 
 function unitTests(times: number): readonly Job[] {
-  return testFiles('unit', { cores: 1, timeoutSeconds: 300 * times }).map((job) =>
-    slowTests.has(job.name) ? { ...job, step: 'slow', cores: idleTests.has(job.name) ? 0 : 1 } : job,
-  )
+  const limits = { cores: 1, timeoutSeconds: 300 * times }
+  const slow = testFiles('slow', limits).map((job) => (idleTests.has(job.name) ? { ...job, cores: 0 } : job))
+  return [...testFiles('unit', limits), ...slow]
 }
 
 /** How many of a layer's seeds `npm test` runs. Layers with few test seeds have expensive ones. */
@@ -248,10 +199,11 @@ function simulation(name: string, timeoutSeconds: number, ...flags: readonly str
 
 /** One job per test file. The kind is part of the file name and defaults to `unit`. */
 function testFiles(
-  kind: 'unit' | 'kernel' | 'e2e' | 'nightly',
+  kind: 'unit' | 'slow' | 'smoke' | 'kernel' | 'e2e' | 'nightly',
   limits: Pick<Job, 'cores' | 'lane' | 'timeoutSeconds' | 'skipReason'>,
 ): readonly Job[] {
-  const kindOf = (path: string): string => /\.(kernel|e2e|nightly)\.test\.ts$/.exec(path)?.[1] ?? 'unit'
+  const kindOf = (path: string): string =>
+    /\.(slow|smoke|kernel|e2e|nightly)\.test\.ts$/.exec(path)?.[1] ?? 'unit'
   const paths = sourcePaths().filter((path) => path.endsWith('.test.ts') && kindOf(path) === kind)
   if (paths.length === 0) throw new Error(`no ${kind} test was found: run this from the project's root`)
   return paths.map((path) => {

@@ -171,7 +171,7 @@ t.test('what CI leaves out of a file runs in npm run nightly, and when the file 
 })
 
 t.test('a test is selected by what it imports, and by the data beside that', async (t) => {
-  const test = 'test/upstream/upstream.test.ts'
+  const test = 'test/upstream/upstream.slow.test.ts'
   const changes = [
     'lib/api/core/pod.ts',
     'test/upstream/outcomes/core.tsv',
@@ -182,7 +182,7 @@ t.test('a test is selected by what it imports, and by the data beside that', asy
     changes.map((path) => isAffected(test, [path])),
     [true, true, false, false],
   )
-  const tests = ['raft/log.test.ts', 'test/e2e/leader-kills.e2e.test.ts', 'test/e2e/package.e2e.test.ts']
+  const tests = ['raft/log.test.ts', 'test/e2e/leader-kills.smoke.test.ts', 'test/e2e/package.e2e.test.ts']
   t.same(
     tests.map((path) => stageFor([path])),
     ['modules', 'bundle', 'package'],

@@ -44,7 +44,7 @@ for (const [namespace, before] of [
 ] as const) {
   await t.test(
     `the workloads of others in the namespace ${namespace} are neither disrupted nor removed`,
-    limits,
+    { ...limits },
     async (t) => {
       const uids = await Promise.all(before.map((name) => createForeign(namespace, name)))
       const cluster = await attachCluster({ directory: dirname(owner.kubeconfigPath) })

@@ -1,4 +1,4 @@
-/** The store of `harness/real/application/known-verdicts.test.ts`, on real pods and disks. */
+/** The store of `harness/real/application/known-verdicts.slow.test.ts`, on real pods and disks. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'

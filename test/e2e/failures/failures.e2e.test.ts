@@ -35,7 +35,7 @@ async function metricsOf(name: string): Promise<string> {
   return (await fetch(`http://127.0.0.1:${portOf(spec, 'health')}/metrics`)).text()
 }
 
-void t.test('the work goes on during a failure', options, async (t) => {
+void t.test('the work goes on during a failure', { ...options }, async (t) => {
   await cluster.create('--runtime=fake', '--nodes=2', `--config=${directory}/quick.yaml`)
   const trials = new FailureTrials(cluster)
   t.teardown(() => trials.close())
@@ -64,7 +64,7 @@ void t.test('the work goes on during a failure', options, async (t) => {
 
 void t.test(
   'cutting the scheduler off reports when scheduling resumed, and leaves nothing',
-  options,
+  { ...options },
   async (t) => {
     const listed = async () => (await user.client.resource(namespaces).list()).items.length
     const before = await listed()
@@ -79,14 +79,18 @@ void t.test(
   },
 )
 
-void t.test('the pods of a node that has lost power move as soon as the flags allow', options, async (t) => {
-  await user.createDeployment('web', 'skedia.local/web:1', 1)
-  await user.rolledOut('web')
-  const node = `${(await user.readyPodsOf('web'))[0]?.spec?.nodeName}`
-  t.match(parsed(await cluster.mustSkedia('kill', node, '--power-off', '--json')), {
-    resumedMs: { move: Number },
-  })
-  t.match(await user.readyPodsOf('web'), [{ spec: { nodeName: node === 'n1' ? 'n2' : 'n1' } }])
-  await cluster.mustSkedia('start', node)
-  t.ok(cluster.pids().has(node.replace('n', 'p')), 'its proxy starts with it')
-})
+void t.test(
+  'the pods of a node that has lost power move as soon as the flags allow',
+  { ...options },
+  async (t) => {
+    await user.createDeployment('web', 'skedia.local/web:1', 1)
+    await user.rolledOut('web')
+    const node = `${(await user.readyPodsOf('web'))[0]?.spec?.nodeName}`
+    t.match(parsed(await cluster.mustSkedia('kill', node, '--power-off', '--json')), {
+      resumedMs: { move: Number },
+    })
+    t.match(await user.readyPodsOf('web'), [{ spec: { nodeName: node === 'n1' ? 'n2' : 'n1' } }])
+    await cluster.mustSkedia('start', node)
+    t.ok(cluster.pids().has(node.replace('n', 'p')), 'its proxy starts with it')
+  },
+)

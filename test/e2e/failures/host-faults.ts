@@ -26,10 +26,14 @@ export async function checkHostFaults(
   await site.run(`up --detach --machines 3${isIpv6 ? ' --ip-family dual' : ''}`)
   await machine.sh('mkdir -m 777 out; kubectl create --validate=false -f pods.json')
   await site.untilSilent([])
-  await t.test('a pod is cut off, partitioned, frozen and killed', limits, (t) => checkPods(t, site))
-  await t.test('nodes are partitioned, with or without the API', limits, (t) => checkPartitions(t, site))
-  await t.test('a machine is cut off, frozen and powered off', limits, (t) => checkMachine(t, site))
-  await t.test('faults can be undone after the supervisor was killed', limits, (t) => checkRecovery(t, site))
+  await t.test('a pod is cut off, partitioned, frozen and killed', { ...limits }, (t) => checkPods(t, site))
+  await t.test('nodes are partitioned, with or without the API', { ...limits }, (t) =>
+    checkPartitions(t, site),
+  )
+  await t.test('a machine is cut off, frozen and powered off', { ...limits }, (t) => checkMachine(t, site))
+  await t.test('faults can be undone after the supervisor was killed', { ...limits }, (t) =>
+    checkRecovery(t, site),
+  )
 }
 
 async function checkPods(t: Test, site: Site): Promise<void> {

@@ -70,7 +70,7 @@ steps:
   - {kill: primary, for: 1s}
 `
 
-await t.test('the broken example fails, and its page names the cause', limits, async (t) => {
+await t.test('the broken example fails, and its page names the cause', { ...limits }, async (t) => {
   const printed = await follow('Run the test')
   t.match(
     printed,
@@ -86,13 +86,13 @@ await t.test('the broken example fails, and its page names the cause', limits, a
   )
 })
 
-await t.test('a cluster starts for the remaining tests', limits, async (t) => {
+await t.test('a cluster starts for the remaining tests', { ...limits }, async (t) => {
   t.match(await follow('Start a cluster for several attempts'), 'n1 n2 n3 n4 Ready')
 })
 
 await t.test(
   'the fixed example holds on a running cluster, and leaves only what was there',
-  limits,
+  { ...limits },
   async (t) => {
     await sh(
       'kubectl create deployment web --image skedia.local/web:1; kubectl rollout status deployment/web',
@@ -122,7 +122,7 @@ await t.test(
 
 await t.test(
   'a database loses writes in the step that deletes its primary, unless it has a claim',
-  limits,
+  { ...limits },
   async (t) => {
     writeFileSync(`${home}/test.yaml`, databaseTest)
     writeFileSync(`${home}/add`, '#!/bin/sh\r\nwget -qO- "$ADD?$VALUE"\r\n')

@@ -25,7 +25,7 @@ async function replace(name: string, signalName: string, replaced = name): Promi
 
 void t.test(
   'a killed or frozen supervisor is replaced, and its processes and faults stay',
-  options,
+  { ...options },
   async (t) => {
     await cluster.create('--minimal', '--runtime=fake')
     await cluster.mustSkedia('kill', 'p1')
@@ -49,7 +49,7 @@ void t.test(
   },
 )
 
-void t.test('down ends every process, even if the supervisor is frozen', options, async (t) => {
+void t.test('down ends every process, even if the supervisor is frozen', { ...options }, async (t) => {
   const pids = [...cluster.pids().values()]
   signal('supervisor', 'SIGSTOP')
   await cluster.mustSkedia('down')
@@ -60,32 +60,36 @@ void t.test('down ends every process, even if the supervisor is frozen', options
   t.match(await cluster.skedia('status'), { code: 69 })
 })
 
-void t.test('a watchdog and down end a paused process that is not in the record', options, async (t) => {
-  await cluster.up()
-  const { files } = cluster.platform
-  const record = `${cluster.dir}/run/processes.json`
-  /**
-   * Pauses a process and removes its pid from `processes.json`, as happens when the process restarts while
-   * the disk is full.
-   */
-  const pauseAndForget = (name: string): number => {
-    const pid = cluster.pids().get(name) ?? 0
-    signal(name, 'SIGSTOP')
-    files.write(record, files.readText(record).replace(`"pid":${pid},`, '"pid":0,'))
-    return pid
-  }
-  const first = pauseAndForget('p1')
-  await replace('supervisor', 'SIGKILL', 'watchdog')
-  t.equal(processes.find(first), undefined)
-  const second = pauseAndForget('p1')
-  signal('watchdog', 'SIGSTOP')
-  const supervisor = cluster.pids().get('supervisor') ?? 0
-  signal('supervisor', 'SIGKILL')
-  await cluster.waitFor('the supervisor to exit', 60_000, async () => !processes.find(supervisor))
-  t.match(processes.find(second), { state: 'T' })
-  await cluster.mustSkedia('down')
-  t.equal(processes.find(second), undefined)
-})
+void t.test(
+  'a watchdog and down end a paused process that is not in the record',
+  { ...options },
+  async (t) => {
+    await cluster.up()
+    const { files } = cluster.platform
+    const record = `${cluster.dir}/run/processes.json`
+    /**
+     * Pauses a process and removes its pid from `processes.json`, as happens when the process restarts while
+     * the disk is full.
+     */
+    const pauseAndForget = (name: string): number => {
+      const pid = cluster.pids().get(name) ?? 0
+      signal(name, 'SIGSTOP')
+      files.write(record, files.readText(record).replace(`"pid":${pid},`, '"pid":0,'))
+      return pid
+    }
+    const first = pauseAndForget('p1')
+    await replace('supervisor', 'SIGKILL', 'watchdog')
+    t.equal(processes.find(first), undefined)
+    const second = pauseAndForget('p1')
+    signal('watchdog', 'SIGSTOP')
+    const supervisor = cluster.pids().get('supervisor') ?? 0
+    signal('supervisor', 'SIGKILL')
+    await cluster.waitFor('the supervisor to exit', 60_000, async () => !processes.find(supervisor))
+    t.match(processes.find(second), { state: 'T' })
+    await cluster.mustSkedia('down')
+    t.equal(processes.find(second), undefined)
+  },
+)
 
 void t.test(
   'without a watchdog, status names a frozen supervisor and no process outlives it',

@@ -74,4 +74,4 @@ const rareCases: readonly HostCase[] = [
 for (const [name, script, expected] of cases)
   void t.test(name, async (t) => t.match(onAlteredHost(script), expected))
 for (const [name, script, expected] of rareCases)
-  void t.test(name, nightly, async (t) => t.match(onAlteredHost(script), expected))
+  void t.test(name, { ...nightly }, async (t) => t.match(onAlteredHost(script), expected))

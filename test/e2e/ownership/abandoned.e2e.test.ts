@@ -37,7 +37,7 @@ async function killTestRun(): Promise<string> {
   return `${root}/${name}`
 }
 
-void t.test('copies, links and archives of an abandoned cluster stay', options, async (t) => {
+void t.test('copies, links and archives of an abandoned cluster stay', { ...options }, async (t) => {
   const left = await killTestRun()
   const saved = `${root}/saved${left.slice(root.length)}`
   const other = `${root}/other${left.slice(root.length)}`
@@ -63,7 +63,7 @@ void t.test('copies, links and archives of an abandoned cluster stay', options, 
   t.same(observeBystander(workspace, bystander), before)
 })
 
-void t.test('an abandoned cluster stays once a user has moved or started it', options, async (t) => {
+void t.test('an abandoned cluster stays once a user has moved or started it', { ...options }, async (t) => {
   const first = await killTestRun()
   const moved = `${root}/moved${first.slice(root.length)}`
   mkdirSync(`${root}/moved`)

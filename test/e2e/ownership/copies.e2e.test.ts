@@ -18,7 +18,7 @@ const up = (dir: string, ...flags: readonly string[]) =>
   workspace.mustSkedia(dir, 'up', '--detach', '--minimal', '--nodes=0', '--runtime=fake', ...flags)
 const copyOriginal = () => sh(copyScripts['an unpacked archive'], original, copy)
 
-void t.test('no command on a copy changes the original, running or dead', options, async (t) => {
+void t.test('no command on a copy changes the original, running or dead', { ...options }, async (t) => {
   await up(original)
   const pids = pidsOf(original)
   const bystander = { dir: original, pids }
@@ -42,29 +42,33 @@ void t.test('no command on a copy changes the original, running or dead', option
   t.same(new Set(pids.map(stateOf)), new Set(['gone']), 'the original still ends its own orphans')
 })
 
-void t.test('a copy and its original run side by side, and each is deleted alone', options, async (t) => {
-  const backups = `${workspace.root}/backups`
-  await up(original, '--backup-every=1h', '--backup-keep=1', `--backup-dir=${backups}`)
-  const backupNames = () => readdirSync(backups).filter((name) => name.endsWith('.tar'))
-  await until('the original has a backup', () => existsSync(backups) && backupNames().length === 1)
-  const [first] = backupNames()
-  await workspace.mustSkedia(original, 'down')
-  copyOriginal()
-  await up(original)
-  const done = `${workspace.root}/hook`
-  await up(copy, '--backup-every=1s', `--backup-hook=touch ${done}`)
-  await until('the copy has a backup', () => existsSync(done))
-  t.ok(existsSync(`${backups}/${first}`), "the copy's retention spares the backup of the original")
-  t.same(workspace.listed(), [original, copy])
-  await checkCommands(
-    t,
-    workspace,
-    { dir: copy, pids: pidsOf(copy) },
-    { dir: original, kind: 'the original' },
-  )
-})
+void t.test(
+  'a copy and its original run side by side, and each is deleted alone',
+  { ...options },
+  async (t) => {
+    const backups = `${workspace.root}/backups`
+    await up(original, '--backup-every=1h', '--backup-keep=1', `--backup-dir=${backups}`)
+    const backupNames = () => readdirSync(backups).filter((name) => name.endsWith('.tar'))
+    await until('the original has a backup', () => existsSync(backups) && backupNames().length === 1)
+    const [first] = backupNames()
+    await workspace.mustSkedia(original, 'down')
+    copyOriginal()
+    await up(original)
+    const done = `${workspace.root}/hook`
+    await up(copy, '--backup-every=1s', `--backup-hook=touch ${done}`)
+    await until('the copy has a backup', () => existsSync(done))
+    t.ok(existsSync(`${backups}/${first}`), "the copy's retention spares the backup of the original")
+    t.same(workspace.listed(), [original, copy])
+    await checkCommands(
+      t,
+      workspace,
+      { dir: copy, pids: pidsOf(copy) },
+      { dir: original, kind: 'the original' },
+    )
+  },
+)
 
-void t.test('a link and a renamed directory are the cluster itself', options, async (t) => {
+void t.test('a link and a renamed directory are the cluster itself', { ...options }, async (t) => {
   await up(original)
   let pids = pidsOf(original)
   symlinkSync(original, `${workspace.root}/link`)
@@ -84,19 +88,23 @@ void t.test('a link and a renamed directory are the cluster itself', options, as
   t.same(workspace.listed(), [])
 })
 
-void t.test('a second down waits for a watchdog that has become the supervisor', options, async (t) => {
-  await up(original)
-  const [supervisor = 0, watchdog = 0] = pidsOf(original)
-  processes.kill(supervisor, 'SIGKILL')
-  await until('the watchdog takes over', () => pidsOf(original)[0] === watchdog)
-  // This is the state of a supervisor that waits for its pods: it has the lock, and no control file.
-  rmSync(`${original}/run/supervisor.json`)
-  await freezeAndKill([watchdog], [])
-  const second = workspace.mustSkedia(original, 'down')
-  await until('down has signalled the supervisor', () => stateOf(watchdog) !== 'frozen')
-  t.equal(stateOf(watchdog), 'running')
-  processes.kill(watchdog, 'SIGTERM')
-  await second
-  t.equal(stateOf(watchdog), 'gone')
-  t.match(sh('tail -n 1 "$1"/logs/supervisor.log', original), '"type":"stopped"')
-})
+void t.test(
+  'a second down waits for a watchdog that has become the supervisor',
+  { ...options },
+  async (t) => {
+    await up(original)
+    const [supervisor = 0, watchdog = 0] = pidsOf(original)
+    processes.kill(supervisor, 'SIGKILL')
+    await until('the watchdog takes over', () => pidsOf(original)[0] === watchdog)
+    // This is the state of a supervisor that waits for its pods: it has the lock, and no control file.
+    rmSync(`${original}/run/supervisor.json`)
+    await freezeAndKill([watchdog], [])
+    const second = workspace.mustSkedia(original, 'down')
+    await until('down has signalled the supervisor', () => stateOf(watchdog) !== 'frozen')
+    t.equal(stateOf(watchdog), 'running')
+    processes.kill(watchdog, 'SIGTERM')
+    await second
+    t.equal(stateOf(watchdog), 'gone')
+    t.match(sh('tail -n 1 "$1"/logs/supervisor.log', original), '"type":"stopped"')
+  },
+)

@@ -42,46 +42,62 @@ async function bystanderWithPod(dir: string, id: string) {
   return { dir, pids: [...pidsOf(dir), ...podPids(id)], observe: () => [hostResources(id), mounts()] }
 }
 
-void t.test('the pods and the network belong to the directory that last started them', options, async (t) => {
-  await workspace.mustSkedia(original, 'up', '--detach', '--minimal', '--runtime=runc')
-  const { id } = parsed<{ id: string }>(readFileSync(`${original}/cluster.json`, 'utf8'))
-  await workspace.mustSkedia(original, 'down')
-  const early = `${root}/early`
-  const successor = `${root}/successor`
-  sh('printf %s "$2" > "$1"/manifests/n1/web.yaml', original, pod)
-  for (const dir of [early, successor]) sh(copyScripts['an unpacked archive'], original, dir)
+void t.test(
+  'the pods and the network belong to the directory that last started them',
+  { ...options },
+  async (t) => {
+    await workspace.mustSkedia(original, 'up', '--detach', '--minimal', '--runtime=runc')
+    const { id } = parsed<{ id: string }>(readFileSync(`${original}/cluster.json`, 'utf8'))
+    await workspace.mustSkedia(original, 'down')
+    const early = `${root}/early`
+    const successor = `${root}/successor`
+    sh('printf %s "$2" > "$1"/manifests/n1/web.yaml', original, pod)
+    for (const dir of [early, successor]) sh(copyScripts['an unpacked archive'], original, dir)
 
-  await workspace.mustSkedia(original, 'up', '--detach')
-  const bystander = await bystanderWithPod(original, id)
-  await checkCopies(t, workspace, bystander)
-  const refusal = { code: 73, stderr: `down --dir ${original}` }
-  t.match(await workspace.skedia(successor, 'up', '--detach'), refusal)
+    await workspace.mustSkedia(original, 'up', '--detach')
+    const bystander = await bystanderWithPod(original, id)
+    await checkCopies(t, workspace, bystander)
+    const refusal = { code: 73, stderr: `down --dir ${original}` }
+    t.match(await workspace.skedia(successor, 'up', '--detach'), refusal)
 
-  // Only the pod survives.
-  await freezeAndKill(pidsOf(original), pidsOf(original))
-  t.match(await workspace.skedia(successor, 'up', '--detach'), refusal)
-  await checkCommands(t, workspace, bystander, { dir: early, kind: 'a copy of the stopped cluster' })
-  t.equal(stateOf(bystander.pids.at(-1) ?? 0), 'running')
+    // Only the pod survives.
+    await freezeAndKill(pidsOf(original), pidsOf(original))
+    t.match(await workspace.skedia(successor, 'up', '--detach'), refusal)
+    await checkCommands(t, workspace, bystander, { dir: early, kind: 'a copy of the stopped cluster' })
+    t.equal(stateOf(bystander.pids.at(-1) ?? 0), 'running')
 
-  await workspace.mustSkedia(original, 'down')
-  await workspace.mustSkedia(successor, 'up', '--detach')
-  const running = await bystanderWithPod(successor, id)
-  await checkCommands(t, workspace, running, { dir: original, kind: 'the original' })
-  await workspace.mustSkedia(successor, 'down', '--purge')
-  t.same(hostResources(id), [])
-})
+    await workspace.mustSkedia(original, 'down')
+    await workspace.mustSkedia(successor, 'up', '--detach')
+    const running = await bystanderWithPod(successor, id)
+    await checkCommands(t, workspace, running, { dir: original, kind: 'the original' })
+    await workspace.mustSkedia(successor, 'down', '--purge')
+    t.same(hostResources(id), [])
+  },
+)
 
-void t.test('a clone of the disk has the same inode numbers, and is another cluster', options, async (t) => {
-  sh('cd "$1"; mkdir one two; truncate -s 1G one.img; mkfs.ext4 -q one.img; mount -o loop one.img one', root)
-  const dir = `${root}/one/c`
-  try {
-    await workspace.mustSkedia(dir, 'up', '--detach', '--minimal', '--runtime=fake')
-    const clone = 'fsfreeze -f one; cp --sparse=always one.img two.img || true; fsfreeze -u one'
-    sh(`cd "$1"; ${clone}; mount -o loop two.img two`, root)
-    await checkCommands(t, workspace, { dir, pids: pidsOf(dir) }, { dir: `${root}/two/c`, kind: 'the clone' })
-    t.ok(existsSync(dir))
-  } finally {
-    await workspace.purgeAll()
-    sh('cd "$1"; umount one two', root)
-  }
-})
+void t.test(
+  'a clone of the disk has the same inode numbers, and is another cluster',
+  { ...options },
+  async (t) => {
+    sh(
+      'cd "$1"; mkdir one two; truncate -s 1G one.img; mkfs.ext4 -q one.img; mount -o loop one.img one',
+      root,
+    )
+    const dir = `${root}/one/c`
+    try {
+      await workspace.mustSkedia(dir, 'up', '--detach', '--minimal', '--runtime=fake')
+      const clone = 'fsfreeze -f one; cp --sparse=always one.img two.img || true; fsfreeze -u one'
+      sh(`cd "$1"; ${clone}; mount -o loop two.img two`, root)
+      await checkCommands(
+        t,
+        workspace,
+        { dir, pids: pidsOf(dir) },
+        { dir: `${root}/two/c`, kind: 'the clone' },
+      )
+      t.ok(existsSync(dir))
+    } finally {
+      await workspace.purgeAll()
+      sh('cd "$1"; umount one two', root)
+    }
+  },
+)

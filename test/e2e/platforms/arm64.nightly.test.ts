@@ -47,17 +47,21 @@ const sh = shellWith(directory, {
   NODE_OPTIONS: `--require "${directory}/exec-path.cjs"`,
 })
 
-await t.test('a seed of the simulation has the same history as on this processor', limits, async (t) => {
-  const args = ['dist/harness/sim/main.js', '--layer', 'raft,store', '--seeds', '1', '--jobs', '1']
-  const tracesIn = (output: string) => output.match(/held +trace \w+/g)
-  const native = tracesIn(execFileSync(process.execPath, args, { encoding: 'utf8' }))
-  t.equal(native?.length, 2)
-  t.same(tracesIn(await sh(`node ${args.join(' ')}`)), native)
-})
+await t.test(
+  'a seed of the simulation has the same history as on this processor',
+  { ...limits },
+  async (t) => {
+    const args = ['dist/harness/sim/main.js', '--layer', 'raft,store', '--seeds', '1', '--jobs', '1']
+    const tracesIn = (output: string) => output.match(/held +trace \w+/g)
+    const native = tracesIn(execFileSync(process.execPath, args, { encoding: 'utf8' }))
+    t.equal(native?.length, 2)
+    t.same(tracesIn(await sh(`node ${args.join(' ')}`)), native)
+  },
+)
 
 await t.test(
   'three members on LevelDB keep a cluster with simulated pods through a kill',
-  limits,
+  { ...limits },
   async (t) => {
     t.match(await takeTour(t, sh, '--runtime fake --base-port 29700', '--timeout 900'), /linux arm64/)
   },

@@ -37,7 +37,7 @@ t.teardown(() => rmSync(directory, { recursive: true }))
 
 await t.test(
   'on macOS, a cluster simulates pods, survives its leader and needs no image',
-  limits,
+  { ...limits },
   async (t) => {
     t.match(await takeTour(t, mac, '--base-port 29500'), /darwin.*real containers need Linux/s)
     for (const command of ['load web.tar', 'import web:1'])
@@ -57,7 +57,7 @@ await t.test('on macOS, the tests of Linux features are skipped', { ...limits, .
   for (const file of files) t.match(await mac(`node dist/${file}.test.js`), /# SKIP needs Linux/, file)
 })
 
-await t.test('on Windows, the setup, up and startCluster() point to WSL2', limits, async (t) => {
+await t.test('on Windows, the setup, up and startCluster() point to WSL2', { ...limits }, async (t) => {
   const start = `node --input-type=module -e "await (await import('skedia')).startCluster()"`
   for (const script of ['node tools/setup.mjs', 'skedia up', start])
     await t.rejects(windows(script), /WSL2/, script)

@@ -22,7 +22,7 @@ void t.test('applications', { timeout: 2 * scenarioTimeout.timeout }, async (t) 
     'an autoscaler follows real load up and down': autoscaler,
   }
   for (const [name, run] of Object.entries(claims))
-    await t.test(name, scenarioTimeout, (t) => run(t, scenario))
+    await t.test(name, { ...scenarioTimeout }, (t) => run(t, scenario))
 })
 
 function visit(scenario: Scenario, guest = ''): Promise<string> {

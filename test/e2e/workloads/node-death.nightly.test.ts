@@ -6,7 +6,7 @@ const outOfService = 'node.kubernetes.io/out-of-service=nodeshutdown:NoExecute'
 
 t.setTimeout(scenarioTimeout.timeout)
 
-void t.test('a StatefulSet survives a node failure', scenarioTimeout, async (t) => {
+void t.test('a StatefulSet survives a node failure', { ...scenarioTimeout }, async (t) => {
   const scenario = await Scenario.start(t, { name: 'node-death', basePort: 13_360, nodes: 3, image: 'etcd' })
   if (scenario === undefined) return
   const { cluster } = scenario

@@ -5,7 +5,7 @@ import { manifest, Scenario, scenarioTimeout } from './scenario.ts'
 
 t.setTimeout(scenarioTimeout.timeout)
 
-void t.test('two tiers', scenarioTimeout, async (t) => {
+void t.test('two tiers', { ...scenarioTimeout }, async (t) => {
   const flags = [`--scheduler-config=${manifest('scheduler')}`]
   const scenario = await Scenario.start(t, {
     name: 'two-tiers',

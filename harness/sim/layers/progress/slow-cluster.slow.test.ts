@@ -155,7 +155,7 @@ for (const seed of seeds) {
   for (const [name, timings] of Object.entries({ default: {}, explicit: leaderElectionTimings }))
     t.test(
       `with 100 ms of latency and 5 % loss, ${name} timings are stable, seed ${seed}`,
-      nightly,
+      { ...nightly },
       async (t) => {
         const plane = new ControlPlane(seed, timings)
         const { slots, world } = plane.simulation

@@ -42,7 +42,7 @@ for (const [layout, all] of Object.entries(failures))
       if (layout === 'joined' && localOnly.test(operation)) continue
       // CI runs each operation with one failure of each layout.
       const options = { timeout, ...((row + 3) % all.length !== column && nightly) }
-      void t.test(`${operation}, with a ${layout} machine: ${failure}`, options, async (t) => {
+      void t.test(`${operation}, with a ${layout} machine: ${failure}`, { ...options }, async (t) => {
         const simulation = new Simulation(BigInt(row), hourMs)
         const site = new SimSite(simulation, { hasPods: false })
         const trial = createCluster(site, layout).then(() => attempt(site, failure, operation))

@@ -96,36 +96,40 @@ t.test(
   },
 )
 
-t.test('under faults, failures are detected and work is done at the usual times', nightly, async (t) => {
-  const manifests = [hourlyCronJob, pod('stranded', {}, { nodeName: 'n2' })]
-  await using cluster = await startCluster({ isolation: 'sim', apiservers: 2, nodes: 2, manifests })
-  const jobs = await completedJobs(cluster)
-  await cluster.sleep(hourMs + minuteMs)
-  await cluster.faults.powerOff('n2')
-  await cluster.faults.cut('leader')
-  await cluster.faults.pause('controller-manager')
-  await cluster.faults.kill('scheduler')
-  await cluster.faults.kill('a1')
-  await cluster.sleep(3 * hourMs)
-  t.same([...jobs.values()].map(secondsAt), [3600, 7200, 10_800, 14_400])
-  const { spec } = await cluster.client.resource(resources.nodes).get('n2')
-  const taintedAt = secondsAt(spec?.taints?.find(({ effect }) => effect === 'NoExecute')?.timeAdded)
-  t.ok(taintedAt > 3660 + 40 && taintedAt < 3660 + 70, `the node was tainted at ${taintedAt} s`)
-  const { deletionTimestamp, deletionGracePeriodSeconds = 0 } = (await podOf(cluster, 'stranded')).metadata
-  t.equal(secondsAt(deletionTimestamp) - deletionGracePeriodSeconds, taintedAt + 300)
+t.test(
+  'under faults, failures are detected and work is done at the usual times',
+  { ...nightly },
+  async (t) => {
+    const manifests = [hourlyCronJob, pod('stranded', {}, { nodeName: 'n2' })]
+    await using cluster = await startCluster({ isolation: 'sim', apiservers: 2, nodes: 2, manifests })
+    const jobs = await completedJobs(cluster)
+    await cluster.sleep(hourMs + minuteMs)
+    await cluster.faults.powerOff('n2')
+    await cluster.faults.cut('leader')
+    await cluster.faults.pause('controller-manager')
+    await cluster.faults.kill('scheduler')
+    await cluster.faults.kill('a1')
+    await cluster.sleep(3 * hourMs)
+    t.same([...jobs.values()].map(secondsAt), [3600, 7200, 10_800, 14_400])
+    const { spec } = await cluster.client.resource(resources.nodes).get('n2')
+    const taintedAt = secondsAt(spec?.taints?.find(({ effect }) => effect === 'NoExecute')?.timeAdded)
+    t.ok(taintedAt > 3660 + 40 && taintedAt < 3660 + 70, `the node was tainted at ${taintedAt} s`)
+    const { deletionTimestamp, deletionGracePeriodSeconds = 0 } = (await podOf(cluster, 'stranded')).metadata
+    t.equal(secondsAt(deletionTimestamp) - deletionGracePeriodSeconds, taintedAt + 300)
 
-  await cluster.faults.heal()
-  await cluster.faults.kill('m1')
-  await cluster.faults.kill('m2')
-  await cluster.sleep(dayMs)
-  await cluster.faults.heal()
-  await cluster.sleep(hourMs)
-  t.equal(jobs.size, 6, 'the last run that the outage prevented, and the next one')
-})
+    await cluster.faults.heal()
+    await cluster.faults.kill('m1')
+    await cluster.faults.kill('m2')
+    await cluster.sleep(dayMs)
+    await cluster.faults.heal()
+    await cluster.sleep(hourMs)
+    t.equal(jobs.size, 6, 'the last run that the outage prevented, and the next one')
+  },
+)
 
 t.test(
   "a user's own heartbeats and short timers run on time, and their end is noticed",
-  nightly,
+  { ...nightly },
   async (t) => {
     await using cluster = await startCluster({ isolation: 'sim', members: 1 })
     let ticks = 0
@@ -251,7 +255,7 @@ t.test("the harness can skip too, and a pod's token is renewed at 80% of its hou
   t.same(gaps, Array(29).fill(48))
 })
 
-t.test('a seed replays exactly', nightly, async (t) => {
+t.test('a seed replays exactly', { ...nightly }, async (t) => {
   const run = async (seed: number) => {
     await using cluster = await startCluster({ isolation: 'sim', seed, manifests: [hourlyCronJob] })
     await cluster.sleep(2 * hourMs + minuteMs)
